@@ -302,6 +302,14 @@ var resendCases = []resendCase{
 
 	// Members
 	{
+		before: []string{
+			createMemberText,
+			`tenant.record_identity {issuer: "i" account: "1" subject: "1" email: "ada@example.com"}`,
+		},
+		write:   `tenant.relink_members {all: true}`,
+		between: []string{`tenant.record_identity {issuer: "i" account: "2" subject: "2" email: "ada@example.com"}`},
+	},
+	{
 		before: []string{createMemberText, `tenant.connect_app {email: "ada@example.com" app {name: "a"} claims {}}`},
 		write:  `tenant.disconnect_app {app: "a"}`,
 	},

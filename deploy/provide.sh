@@ -184,7 +184,7 @@ registries_answer() {
 	has_node && npm view typescript version && python3 -m pip download --no-deps --dest build/tools typing-extensions
 } >/dev/null 2>&1
 
-# The packages of Granary's clients, of OpenAI's and MCP's, and of the browser tests.
+# The packages of Granary's clients, of OpenAI's, MCP's and SCIM's, and of the browser tests.
 provide_sdks() {
 	has_pip || install_packages python3-pip || true
 
@@ -192,7 +192,7 @@ provide_sdks() {
 	for name in clients/typescript "$requirements/mcp" "$requirements/openai"; do
 		node_packages "$name" >/dev/null || missing=1
 	done
-	for name in clients openai ${GRANARY_TEST_MCP:+mcp mcp-former}; do
+	for name in clients openai scim ${GRANARY_TEST_MCP:+mcp mcp-former}; do
 		python_packages "$name" >/dev/null || missing=1
 	done
 	deploy/console.sh tools || missing=1

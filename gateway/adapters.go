@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/openai"
 	"granary.dev/granary/gateway/openai/chat"
 	"granary.dev/granary/gateway/openai/responses"
+	"granary.dev/granary/gateway/scim"
 	"granary.dev/granary/gateway/scopedtoken"
 )
 
@@ -26,6 +27,7 @@ func (g *Gateway) adapters() []inprocess.Adapter {
 		openai.Adapter(),
 		chat.Adapter(g.cfg.PublicURL),
 		responses.Adapter(),
+		scim.Adapter(g.cfg.PublicURL),
 		mcp.Adapter(mcp.Config{
 			Version:       g.cfg.Version,
 			PublicURL:     g.cfg.PublicURL,

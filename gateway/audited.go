@@ -160,8 +160,8 @@ func (s *auditedStream) record(phase string, err error) error {
 		a.Credential, a.KeyID = caller.CredentialAPIKey, c.Principal.KeyID
 	case c.Principal.Session != "":
 		a.Credential = caller.CredentialSession
-	case c.SignedIn:
-		a.Credential = caller.CredentialPassword
+	case c.SignedInWith != "":
+		a.Credential = c.SignedInWith
 	case c.Principal.ProviderVersion != 0:
 		a.Credential = caller.CredentialProvider
 	case c.Principal.Subject != "":

@@ -98,6 +98,7 @@ type Access struct {
 type IdentityProviders interface {
 	tenancy.ProviderDiscoverer
 	caller.ProviderVerifier
+	caller.Rechecker
 }
 
 // TenantAPI backs the tenants' services, as far as grains do not.

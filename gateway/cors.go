@@ -19,8 +19,8 @@ const (
 // publicParameter in a URL announces a public key. A preflight request has no credential that would show it.
 const publicParameter = "public"
 
-// cors lets pages of the allowed origins call with Connect and gRPC-Web. Browsers
-// send no cookies here and tokens only from script, so an origin that is not
+// cors lets pages of the allowed origins call with Connect and gRPC-Web. Every call
+// needs a token from a script, also beside a session's cookie, so an origin that is not
 // allowed simply gets no header and its page cannot read the answer.
 func (g *Gateway) cors(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

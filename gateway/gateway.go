@@ -27,6 +27,7 @@ import (
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/gateway/service/tenancy"
+	"granary.dev/granary/gateway/sessioncookie"
 	"granary.dev/granary/gateway/transfer"
 	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -73,6 +74,7 @@ func New(cfg Config) (*Gateway, error) {
 		Verifier:             cfg.Verifier,
 		Operators:            cfg.Operators,
 		Providers:            cfg.Providers,
+		Rechecker:            cfg.Providers,
 		HasTenant:            cfg.HasTenant,
 		Meters:               cfg.Meters,
 		Observer:             cfg.Observer,
@@ -130,6 +132,7 @@ func (g *Gateway) apiServer() *connect.Server {
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	members.Register(s, g.backend, members.Config{
 		Passwords:     g.cfg.Passwords,
+		Providers:     g.cfg.Providers,
 		Pepper:        g.cfg.KeyPepper,
 		HasTenant:     g.cfg.HasTenant,
 		Conversations: g.cfg.Conversations,
@@ -253,5 +256,5 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}
-	return g.boundConnections(disableProxyBuffering(g.cors(mux))), nil
+	return g.boundConnections(disableProxyBuffering(g.cors(sessioncookie.Resolve(mux)))), nil
 }

@@ -82,7 +82,8 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 		"Rebalance", "Recount", "Relocate", "Resend", "Resume", "RollBack", "Rotate", "SetAccessRule",
 		"SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
 		"AcceptInvitation", "ChangePassword", "ChangeSecondFactor", "Link", "PrepareSecondFactor", "SignIn",
-		"DecideAuthorization", "Declare", "IssueAppTokens", "SetIdentityProvider", "Rename",
+		"DecideAuthorization", "Declare", "IssueAppTokens", "SetIdentityProvider", "Rename", "Begin", "Relink",
+		"PutScim", // it also deactivates
 	}
 	reading := []string{
 		"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Locate",

@@ -81,6 +81,7 @@ var asksNoGrain = []string{
 	"ListConversations", "GetConversation", "RenameConversation", "DeleteConversation", "WatchTurn", "CancelTurn",
 	"SetLlm", "TestLlm", // if tenants' LLMs are forbidden, as they are here
 	"GetIdentityProvider", "SetIdentityProvider", // likewise for their identity providers
+	"BeginTestSignIn", "FinishTestSignIn",
 	"DescribeAuthorization", "DecideAuthorization", // the caller here is no member
 }
 

@@ -307,6 +307,10 @@ var uncounted = map[string]string{
 	"MemberService/DeleteMember":        `{"name":"ada@example.com"}`,
 	"AccountService/GetAccount":         `{}`,
 	"AccountService/RevokeSessions":     `{"others":true}`,
+
+	"ProvisioningService/ListScimResources":  `{}`,
+	"ProvisioningService/PutScimResource":    `{"resource":{"uniqueName":"ada"}}`,
+	"ProvisioningService/DeleteScimResource": `{"name":"a"}`,
 }
 
 func TestAtTheLimitATenantCanReadUsageAndRevoke_B4(t *testing.T) {

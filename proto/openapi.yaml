@@ -66,6 +66,10 @@ tags:
     description: The tenant's own LLM. It replaces the server's LLM for all of the tenant's answers.
   - name: IdentityProviderService
     description: The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only.
+  - name: ProvisioningService
+    description: |-
+      The users and groups that an identity provider maintains in the caller's tenant. Providers do not call
+      this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it.
   - name: TenantService
     description: Settings, limits and usage of the caller's tenant.
   - name: UsageService
@@ -93,9 +97,10 @@ tags:
     description: |-
       Signs members in and out. These methods need no Authorization header, because each request
       contains its own proof: a password, an invitation or a session. If the operator has turned
-      passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+      passwords off, those that take a password or an invitation fail with FAILED_PRECONDITION
+      (PASSWORDS_DISABLED), and if the tenant requires single sign-on, with SSO_REQUIRED.
 
-      Every method that starts a session needs a code if the member has a second factor. Errors:
+      With a password or an invitation, a member who has a second factor needs a code. Errors:
       UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
       FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
   - name: AppService
@@ -4087,6 +4092,8 @@ paths:
       description: |-
         Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
 
+        Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+
         Required role: admin.
       x-granary-role: admin
       requestBody:
@@ -4096,6 +4103,166 @@ paths:
             schema:
               $ref: "#/components/schemas/DeleteIdentityProviderRequest"
             example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.IdentityProviderService/BeginTestSignIn:
+    post:
+      tags:
+        - IdentityProviderService
+      operationId: beginTestSignIn
+      summary: Starts a test sign-in with settings that need not be saved
+      description: |-
+        Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
+
+        Errors: those of SetIdentityProvider.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BeginTestSignInRequest"
+            example:
+              identityProvider:
+                preset: oidc
+                issuer: https://login.example.com
+                clientId: granary
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BeginTestSignInResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.IdentityProviderService/FinishTestSignIn:
+    post:
+      tags:
+        - IdentityProviderService
+      operationId: finishTestSignIn
+      summary: Returns the claims of a test sign-in, and the access that they would give
+      description: |-
+        Returns the claims of a test sign-in, and the access that they would give. It stores nothing, and
+        starts no session.
+
+        Errors: FAILED_PRECONDITION (SSO_FAILED).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FinishTestSignInRequest"
+            example:
+              attempt: example
+              callbackUrl: https://kb.example.com/console/sign-in/tenants/dev?code=c&state=s
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FinishTestSignInResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ProvisioningService/ListScimResources:
+    post:
+      tags:
+        - ProvisioningService
+      operationId: listScimResources
+      summary: Lists users or groups, ordered by id
+      description: |-
+        Lists users or groups, ordered by id.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListScimResourcesRequest"
+            example:
+              groups: true
+              limit: 100
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListScimResourcesResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ProvisioningService/PutScimResource:
+    post:
+      tags:
+        - ProvisioningService
+      operationId: putScimResource
+      summary: Creates or replaces a user or a group
+      description: |-
+        Creates or replaces a user or a group. A new user becomes the member who has their address, or a new
+        one.
+
+        Errors: ALREADY_EXISTS (SCIM_NAME_TAKEN, MEMBER_EXISTS), NOT_FOUND (SCIM_RESOURCE_NOT_FOUND),
+        ABORTED (ETAG_MISMATCH), RESOURCE_EXHAUSTED (TOO_MANY).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PutScimResourceRequest"
+            example:
+              resource:
+                isGroup: true
+                uniqueName: Sales
+                attributes: "{}"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PutScimResourceResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ProvisioningService/DeleteScimResource:
+    post:
+      tags:
+        - ProvisioningService
+      operationId: deleteScimResource
+      summary: Deletes a group or a user
+      description: |-
+        Deletes a group or a user. The user's member is deactivated, and stays until an admin removes them.
+
+        Errors: NOT_FOUND (SCIM_RESOURCE_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteScimResourceRequest"
+            example:
+              name: c5xk2mzt7bnw4hd3ry6cfa2plv
+              isGroup: true
       responses:
         "200":
           description: Success.
@@ -5189,11 +5356,12 @@ paths:
       tags:
         - MemberService
       operationId: updateMember
-      summary: Replaces a member's roles or groups
+      summary: Changes a member's roles, groups or address, or deactivates them
       description: |-
-        Replaces a member's roles or groups.
+        Changes a member's roles, groups or address, or deactivates them.
 
-        Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
+        Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND), ALREADY_EXISTS (MEMBER_EXISTS).
 
         Required role: admin.
       x-granary-role: admin
@@ -5311,6 +5479,38 @@ paths:
                 type: object
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.MemberService/RelinkMembers:
+    post:
+      tags:
+        - MemberService
+      operationId: relinkMembers
+      summary: Unlinks members from their accounts at identity providers, so that the next account that signs in with their address becomes theirs
+      description: |-
+        Unlinks members from their accounts at identity providers, so that the next account that signs in
+        with their address becomes theirs. Their sessions of single sign-on end.
+
+        Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RelinkMembersRequest"
+            example:
+              name: ada@example.com
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RelinkMembersResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.MemberService/GetSignInPolicy:
     post:
       tags:
@@ -5347,7 +5547,7 @@ paths:
       description: |-
         Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
 
-        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED, SSO_UNTESTED), NOT_FOUND (MEMBER_NOT_FOUND).
 
         Required role: admin.
       x-granary-role: admin
@@ -5640,6 +5840,72 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/ChangeSecondFactorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.SessionService/BeginSingleSignOn:
+    post:
+      tags:
+        - SessionService
+      operationId: beginSingleSignOn
+      summary: Starts a sign-in at the tenant's identity provider, which must have a preset
+      description: |-
+        Starts a sign-in at the tenant's identity provider, which must have a preset. Send the browser to
+        the returned URL.
+
+        Errors: FAILED_PRECONDITION (SSO_FAILED).
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BeginSingleSignOnRequest"
+            example:
+              tenant: dev
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BeginSingleSignOnResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.SessionService/FinishSingleSignOn:
+    post:
+      tags:
+        - SessionService
+      operationId: finishSingleSignOn
+      summary: Redeems the provider's code, records the person as a member, and starts a session
+      description: |-
+        Redeems the provider's code, records the person as a member, and starts a session. Errors:
+        FAILED_PRECONDITION (SSO_FAILED), PERMISSION_DENIED (SSO_REJECTED, MEMBER_DEACTIVATED),
+        RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FinishSingleSignOnRequest"
+            example:
+              attempt: example
+              callbackUrl: https://kb.example.com/console/sign-in/tenants/dev?code=c&state=s
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FinishSingleSignOnResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.SessionService/SignOut:
@@ -8560,7 +8826,7 @@ components:
           description: The subject of the caller's credential. Empty if authentication failed.
           type: string
         credential:
-          description: "The credential type: token, provider_token, apiKey, scoped_token, session, password, app or operator."
+          description: "The credential type: token, provider_token, apiKey, scoped_token, session, password, sso, app or operator."
           type: string
         keyId:
           description: |-
@@ -9042,6 +9308,41 @@ components:
             it keeps growing.
           type: string
           format: int64
+    BeginSingleSignOnRequest:
+      type: object
+      properties:
+        tenant:
+          description: The id of the tenant, as in SignInRequest.
+          type: string
+          maxLength: 63
+    BeginSingleSignOnResponse:
+      type: object
+      properties:
+        authorizationUrl:
+          description: The provider's sign-in page.
+          type: string
+        attempt:
+          description: For FinishSingleSignOn, within 15 minutes. Keep it in the browser that signs in.
+          type: string
+    BeginTestSignInRequest:
+      description: The request of BeginTestSignIn.
+      type: object
+      required:
+        - identityProvider
+      properties:
+        identityProvider:
+          $ref: "#/components/schemas/IdentityProvider"
+          description: The settings to test, with a preset.
+    BeginTestSignInResponse:
+      description: The response of BeginTestSignIn.
+      type: object
+      properties:
+        authorizationUrl:
+          description: The provider's sign-in page. Its parameter `state` starts with `test.`.
+          type: string
+        attempt:
+          description: For FinishTestSignIn, within 15 minutes.
+          type: string
     Box:
       description: |-
         A rectangle on a page, in fractions of the page's width and height as it is displayed: after
@@ -10757,6 +11058,20 @@ components:
         revokeApiKeys:
           description: Also revokes the keys in Member.apiKeys.
           type: boolean
+    DeleteScimResourceRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: |-
+            The id of the resource.
+
+            At most 1 KiB in UTF-8.
+          type: string
+          minLength: 1
+        isGroup:
+          type: boolean
     DeleteSiteRequest:
       type: object
       required:
@@ -11857,6 +12172,7 @@ components:
                       - LLM_NOT_FOUND
                       - LLM_TOKEN_LIMIT
                       - MASTER_KEY_MISSING
+                      - MEMBER_DEACTIVATED
                       - MEMBER_EXISTS
                       - MEMBER_NOT_FOUND
                       - MEMBER_REQUIRED
@@ -11879,6 +12195,8 @@ components:
                       - RESUME_TOKEN_INVALID
                       - REVISION_NOT_KEPT
                       - REVISION_NOT_REACHED
+                      - SCIM_NAME_TAKEN
+                      - SCIM_RESOURCE_NOT_FOUND
                       - SECOND_FACTOR_REQUIRED
                       - SIGN_IN_FAILED
                       - SIGN_IN_LIMIT
@@ -11888,6 +12206,10 @@ components:
                       - SITE_UNREADABLE
                       - SQL_INVALID
                       - SQL_LIMIT
+                      - SSO_FAILED
+                      - SSO_REJECTED
+                      - SSO_REQUIRED
+                      - SSO_UNTESTED
                       - STORAGE_LIMIT
                       - STORE_FULL
                       - TENANT_DELETED
@@ -12662,6 +12984,79 @@ components:
         - FINDING_SEVERITY_OK
         - FINDING_SEVERITY_WARNING
         - FINDING_SEVERITY_ERROR
+    FinishSingleSignOnRequest:
+      type: object
+      required:
+        - attempt
+        - callbackUrl
+      properties:
+        attempt:
+          description: At most 4 KiB in UTF-8.
+          type: string
+          minLength: 1
+        callbackUrl:
+          description: |-
+            The whole address to which the provider sent the browser back.
+
+            At most 16 KiB in UTF-8.
+          type: string
+          minLength: 1
+    FinishSingleSignOnResponse:
+      type: object
+      properties:
+        session:
+          $ref: "#/components/schemas/Session"
+    FinishTestSignInRequest:
+      description: The request of FinishTestSignIn.
+      type: object
+      required:
+        - attempt
+        - callbackUrl
+      properties:
+        attempt:
+          description: At most 128 KiB in UTF-8.
+          type: string
+          minLength: 1
+        callbackUrl:
+          description: |-
+            The whole address to which the provider sent the browser back.
+
+            At most 16 KiB in UTF-8.
+          type: string
+          minLength: 1
+    FinishTestSignInResponse:
+      description: The response of FinishTestSignIn.
+      type: object
+      properties:
+        claims:
+          description: What the provider stated about the person, with each value in JSON.
+          type: object
+          additionalProperties:
+            type: string
+        rejection:
+          description: Why the person could not sign in. Empty if they could.
+          type: string
+        member:
+          description: The address of the member whom they would be.
+          type: string
+        isNewMember:
+          description: The sign-in would add that member.
+          type: boolean
+        grants:
+          description: The roles that they would have.
+          type: array
+          items:
+            $ref: "#/components/schemas/AccessGrant"
+        principals:
+          description: What access rules would match them by.
+          type: array
+          items:
+            type: string
+        warnings:
+          description: What to correct at the provider, such as a missing refresh token.
+          type: array
+          items:
+            type: string
     FinishUpgradeRequest:
       type: object
       properties:
@@ -13369,6 +13764,9 @@ components:
         forbidden:
           description: Whether the operator forbids tenants' own providers. If so, identityProvider is not used.
           type: boolean
+        scimUrl:
+          description: The address that the provider needs for provisioning with SCIM.
+          type: string
     GetImageRequest:
       type: object
       required:
@@ -14008,8 +14406,8 @@ components:
           description: "Set for recordings and subtitles: when the text is spoken."
     IdentityProvider:
       description: |-
-        The settings of an OpenID Connect provider. None of them is a secret. A claim is named at the top
-        level, such as `roles`, or by a JSON pointer, such as `/realm_access/roles`.
+        The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
+        by a JSON pointer, such as `/realm_access/roles`.
       type: object
       required:
         - issuer
@@ -14034,12 +14432,12 @@ components:
           pattern: "^\\P{C}*$"
           maxLength: 64
         clientId:
-          description: The console's public OAuth client at the provider. Without it, only the API accepts the provider.
+          description: The console's OAuth client at the provider. Without it, only the API accepts the provider.
           type: string
           pattern: ^[!-~]*$
           maxLength: 512
         scopes:
-          description: "The scopes that the console requests in addition to `openid`. Default: `email`."
+          description: "The scopes that the console requests in addition to `openid`. Default: those of the preset, or `email`."
           type: array
           items:
             type: string
@@ -14093,8 +14491,49 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        preset:
+          description: |-
+            `google`, `entra`, `okta`, or `oidc` for any other provider. With a preset, the server performs the
+            sign-in, records the person as a member, and starts a session. Without one, the browser gets the
+            provider's token and sends it with each call.
+          type: string
+          enum:
+            - ""
+            - google
+            - entra
+            - okta
+            - oidc
+        clientSecret:
+          description: The secret of clientId. It needs a preset, and is never returned.
+          type: string
+          maxLength: 1024
+        hasClientSecret:
+          description: |-
+            A client secret is stored. In a request without clientSecret, this keeps the stored one, provided
+            that issuer and clientId stay the same.
+          type: boolean
+        trustEmail:
+          description: |-
+            Treats an email address as verified unless the provider says that it is not. Set it only if users
+            cannot choose their own address at the provider.
+          type: boolean
+        domains:
+          description: Admits only people of these email domains. Google requires one, and must manage the account for it.
+          type: array
+          items:
+            type: string
+          maxItems: 32
+        defaultRole:
+          description: |-
+            The role that a person gets as their first sign-in makes them a member. Without it, only members
+            and people with a role from `roles` or a role binding can sign in. It needs a preset.
+          type: string
+          enum:
+            - ""
+            - viewer
+            - editor
     IdentityProviderEndpoints:
-      description: The addresses that a browser needs to sign in at a provider.
+      description: The addresses that a sign-in needs at a provider.
       type: object
       properties:
         authorization:
@@ -14115,6 +14554,14 @@ components:
         sendsIssuer:
           description: Whether authorization responses name the issuer (RFC 9207).
           type: boolean
+        userinfo:
+          description: Empty if the provider has none, and without a preset.
+          type: string
+        defaultScopes:
+          description: The scopes of the preset that the provider supports.
+          type: array
+          items:
+            type: string
     ImportKnowledgeBaseRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -15772,6 +16219,55 @@ components:
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
+    ListScimResourcesRequest:
+      type: object
+      properties:
+        groups:
+          description: Lists groups instead of users.
+          type: boolean
+        id:
+          description: |-
+            Each of these that is set must match.
+
+            At most 1 KiB in UTF-8.
+          type: string
+        uniqueName:
+          description: At most 1 KiB in UTF-8.
+          type: string
+        externalId:
+          description: At most 1 KiB in UTF-8.
+          type: string
+        attributesContain:
+          description: |-
+            A text in attributes, in any letter case.
+
+            At most 8 KiB in UTF-8.
+          type: string
+        offset:
+          description: The number of matches to skip.
+          type: integer
+          format: int32
+          minimum: 0
+        limit:
+          description: Maximum number of results. With 0, they are only counted.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 200
+        withMembers:
+          description: Also returns the members of groups.
+          type: boolean
+    ListScimResourcesResponse:
+      type: object
+      properties:
+        resources:
+          type: array
+          items:
+            $ref: "#/components/schemas/ScimResource"
+        totalSize:
+          description: The number of all matches.
+          type: integer
+          format: int32
     ListSiteRunsRequest:
       type: object
       required:
@@ -16267,7 +16763,7 @@ components:
           description: "Format: members/{email}."
           type: string
         email:
-          description: In lower case. It is the member's subject, and their user id in access rules.
+          description: In lower case. Role bindings, groups and access rules name the member by it.
           type: string
         grants:
           description: The role bindings of the address. Roles of groups are not listed.
@@ -16297,7 +16793,7 @@ components:
           examples:
             - "2027-01-01T09:00:00Z"
         lastSignInTime:
-          description: When the member last signed in with a password.
+          description: When the member last started a session.
           type: string
           format: date-time
           examples:
@@ -16310,6 +16806,62 @@ components:
         hasSecondFactor:
           description: The member has set up an authenticator app.
           type: boolean
+        subject:
+          description: |-
+            The member's subject, as in the audit log. It never changes. It is their first address, with a
+            suffix such as #2 if that is another member's subject.
+          type: string
+        identities:
+          description: The member's accounts at identity providers.
+          type: array
+          items:
+            $ref: "#/components/schemas/MemberIdentity"
+        formerEmails:
+          description: Rules that deny one of these addresses still apply to the member.
+          type: array
+          items:
+            type: string
+        deactivated:
+          description: The member cannot sign in or use a token, and keeps their roles and conversations.
+          type: boolean
+        provisioned:
+          description: The identity provider maintains the member with SCIM.
+          type: boolean
+        provisionedGroups:
+          description: The names of the groups into which it has put them directly.
+          type: array
+          items:
+            type: string
+    MemberIdentity:
+      description: A member's account at an identity provider.
+      type: object
+      properties:
+        issuer:
+          type: string
+        subject:
+          description: The subject of its tokens. Empty after RelinkMembers, until the next sign-in.
+          type: string
+        groups:
+          description: The groups that the provider last stated. Rules that deny them always apply.
+          type: array
+          items:
+            type: string
+        groupsIncomplete:
+          description: The provider left out some groups, so every rule that denies a group applies.
+          type: boolean
+        roles:
+          description: The roles that the provider's roles are mapped to.
+          type: array
+          items:
+            type: string
+        expireTime:
+          description: |-
+            Until when the groups and roles give access without another word from the provider. Unset if they
+            give access only with the provider's token.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     MetadataList:
       description: |-
         A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
@@ -16971,6 +17523,31 @@ components:
           format: int32
           minimum: 0
           maximum: 100000000
+    PutScimResourceRequest:
+      type: object
+      required:
+        - resource
+      properties:
+        resource:
+          $ref: "#/components/schemas/ScimResource"
+        addMembers:
+          description: |-
+            Of a group: the ids of users and groups that join and leave it. Unknown ids are ignored, so that a
+            member whom an admin has removed does not hold up other changes.
+          type: array
+          items:
+            type: string
+          maxItems: 20000
+        removeMembers:
+          type: array
+          items:
+            type: string
+          maxItems: 20000
+    PutScimResourceResponse:
+      type: object
+      properties:
+        resource:
+          $ref: "#/components/schemas/ScimResource"
     QueryTablesRequest:
       type: object
       required:
@@ -17409,6 +17986,39 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    RelinkMembersRequest:
+      description: Exactly one of `name` and `all` is set.
+      type: object
+      properties:
+        name:
+          description: |-
+            One member. Format: members/{email} or {email}.
+
+            At most 258 bytes in UTF-8.
+          type: string
+          minLength: 1
+        all:
+          description: |-
+            All members.
+
+            Constraint const: true.
+          type: boolean
+        forgetGroups:
+          description: |-
+            Also forgets the groups that the providers stated. Otherwise rules that deny them keep applying
+            until the next sign-in.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    RelinkMembersResponse:
+      type: object
+      properties:
+        count:
+          description: The number of members who were unlinked.
+          type: integer
+          format: int32
     RelocateTenantRequest:
       type: object
       required:
@@ -18349,6 +18959,74 @@ components:
           pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
           examples:
             - 90s
+    ScimResource:
+      description: A user or a group, as the identity provider has described it.
+      type: object
+      required:
+        - uniqueName
+      properties:
+        id:
+          description: |-
+            Empty to create one.
+
+            At most 64 bytes in UTF-8.
+          type: string
+        isGroup:
+          type: boolean
+        uniqueName:
+          description: |-
+            The userName of a user, or the displayName of a group. It is unique in any letter case.
+
+            At most 256 bytes in UTF-8.
+          type: string
+          minLength: 1
+        externalId:
+          description: |-
+            The provider's own id.
+
+            At most 256 bytes in UTF-8.
+          type: string
+        attributes:
+          description: |-
+            All attributes except members, as a JSON object. Granary only returns them.
+
+            At most 8 KiB in UTF-8.
+          type: string
+        email:
+          description: |-
+            Of a user: their address. Without one, they cannot sign in.
+
+            At most 250 bytes in UTF-8.
+          type: string
+        inactive:
+          description: "Of a user: the provider has deactivated them."
+          type: boolean
+        members:
+          description: "Of a group: the ids of its users. Output only."
+          type: array
+          items:
+            type: string
+        memberGroups:
+          description: "Of a group: the ids of the groups in it. Output only."
+          type: array
+          items:
+            type: string
+        etag:
+          description: |-
+            Changes with every field but the members. If a request sets it, it must be the stored one.
+
+            At most 64 bytes in UTF-8.
+          type: string
+        createTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        updateTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     ScoreParts:
       type: object
       properties:
@@ -18929,6 +19607,9 @@ components:
         requireSecondFactor:
           description: A member without a second factor gets no session until they have set one up.
           type: boolean
+        sso:
+          $ref: "#/components/schemas/SsoPolicy"
+          description: If it is unset in an update, it stays as it is.
     SignInRequest:
       type: object
       required:
@@ -19175,6 +19856,19 @@ components:
         - SOURCE_LOCATION_UNSPECIFIED
         - SOURCE_LOCATION_BUCKET
         - SOURCE_LOCATION_DATABASE
+    SsoPolicy:
+      description: Whether members must use single sign-on.
+      type: object
+      properties:
+        required:
+          description: Passwords and invitation links stop working, and so do the sessions and apps that they started.
+          type: boolean
+        exemptMembers:
+          description: The addresses of the members whose password keeps working, such as an admin's for emergencies.
+          type: array
+          items:
+            type: string
+          maxItems: 100
     StateCount:
       type: object
       properties:
@@ -20220,7 +20914,9 @@ components:
             type: string
           maxItems: 256
         updateMask:
-          description: "The fields to change: groups, and one of grants, role and role_in_scopes."
+          description: |-
+            The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
+            only deactivated.
           type: string
           examples:
             - displayName,config.retrieval.topN
@@ -20237,6 +20933,15 @@ components:
           maxLength: 16
         allDocuments:
           description: "With either of those paths: the member sees all documents in those scopes."
+          type: boolean
+        email:
+          description: |-
+            The new address. The member keeps their roles, groups, sessions and conversations.
+
+            At most 250 bytes in UTF-8.
+          type: string
+        deactivated:
+          description: Deactivating a member ends their sessions and apps, and a warning lists their API keys.
           type: boolean
     UpdateMemberResponse:
       type: object
@@ -20978,7 +21683,7 @@ components:
           description: "The member that the caller is, if any: members/{email}."
           type: string
         passwordSession:
-          description: The credential is a session of SessionService, and not a token of single sign-on.
+          description: The credential is a session that began with a password, and not with single sign-on.
           type: boolean
         answersConfigured:
           description: |-

@@ -156,8 +156,8 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 		call.Operation = &nodev1.TenantCall_RepeatMemberRevocation{
 			RepeatMemberRevocation: &nodev1.RepeatMemberRevocation{Type: e.Type(), Data: data},
 		}
-		if _, isRemoval := e.(*tenant.MemberRemoved); isRemoval {
-			r.repeat(item, func() error { return r.removeMember(ctx, e.MemberEmail(), call) })
+		if removed, isRemoval := e.(*tenant.MemberRemoved); isRemoval {
+			r.repeat(item, func() error { return r.removeMember(ctx, removed, call) })
 			return
 		}
 	case *tenant.SignInPolicySet:
@@ -222,11 +222,19 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 
 // removeMember erases a member's conversations, and then makes the call that removes them. In that order a replay that
 // fails in between can be repeated.
-func (r replayer) removeMember(ctx context.Context, email string, removal *nodev1.TenantCall) error {
-	history := chathistory.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
-	if _, err := history.EraseUser(ctx, kb.UserTarget(email)); err != nil {
-		return err
+func (r replayer) removeMember(ctx context.Context, e *tenant.MemberRemoved, removal *nodev1.TenantCall) error {
+	subjects := e.Subjects
+	if len(subjects) == 0 {
+		subjects = []string{e.Email}
 	}
+
+	history := chathistory.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
+	for _, subject := range subjects {
+		if _, err := history.EraseUser(ctx, kb.UserTarget(subject)); err != nil {
+			return err
+		}
+	}
+
 	_, err := r.askTenant(ctx, "", removal)
 	return err
 }

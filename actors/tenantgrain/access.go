@@ -35,34 +35,24 @@ func dependsOnBindings(h *nodev1.Header) bool {
 
 // getAccess returns the permissions of a credential to a gateway. Expired keys are included, because a
 // call that began earlier may continue unless its key was revoked.
-func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAccess) *nodev1.TenantReply {
+func (g *tenantGrain) getAccess(h *nodev1.Header, op *nodev1.TenantCall_GetAccess) *nodev1.TenantReply {
 	q := op.GetAccess
 	out := &nodev1.Access{
 		State:         granaryv1.TenantState(g.tenant.State()),
 		UnknownTenant: !g.tenant.Known(),
 		Since:         wire.Timestamp(g.tenant.Since()),
+		HasGroups:     g.tenant.HasGroups(),
 	}
-	if out.HasGroups = g.tenant.HasGroups(); len(q.GetPrincipals()) > 0 {
-		reader, grants := g.tenant.Expand(q.GetPrincipals())
-		out.Reader = &nodev1.Reader{
-			Principals: reader.Principals,
-			DeniedAs:   reader.DeniedAs,
-			Digest:     reader.Digest,
-		}
-		out.Grants = grantProtos(grants)
+
+	switch {
+	case q.GetIdentityProvider() && h.GetInternal():
+		out.IdentityProvider = wire.IdentityProviderWithSecret(g.tenant.SSO().IdentityProvider())
+	case q.GetIdentityProvider():
+		out.IdentityProvider = wire.IdentityProviderProto(g.tenant.SSO().IdentityProvider())
+	case q.GetKeyId() == "":
+		g.ensureSSO().completeAccess(q, out)
 	}
-	if q.GetIdentityProvider() {
-		out.IdentityProvider = wire.IdentityProviderProto(g.tenant.IdentityProvider())
-	}
-	if q.GetSubject() != "" {
-		out.Grants = grantProtos(g.tenant.GrantsOf(q.GetSubject()))
-	}
-	if q.GetSession() != "" || q.GetEmail() != "" {
-		g.ensureMembership().completeAccess(q, out)
-	}
-	if q.GetApp() != "" {
-		g.ensureApps().completeAccess(q.GetApp(), out)
-	}
+
 	if k, ok := g.tenant.Key(q.GetKeyId()); ok {
 		out.Grants = grantProtos(k.Grants)
 		out.Key = &nodev1.KeyRecord{
@@ -162,6 +152,7 @@ func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 		MAC:                r.GetMac(),
 		Created:            g.cfg.Now(),
 		CreatedBy:          h.GetPrincipal(),
+		CreatorEmail:       r.GetCreatorEmail(),
 		CallsPerMinute:     q.GetCallsPerMinute(),
 		CreateScopedTokens: q.GetCreateScopedTokens(),
 		Expires:            wire.TimeOf(q.GetExpireTime()),

@@ -36,21 +36,6 @@ func (g *tenantGrain) ensureApps() *connectedApps {
 	return g.apps
 }
 
-// completeAccess adds the member of an app, with their roles. The gateway limits those to reading.
-func (p *connectedApps) completeAccess(id string, out *nodev1.Access) {
-	m, app, _ := p.tenant.Members().FindApp(id)
-	if !app.IsConnected(p.cfg.Now()) {
-		return
-	}
-
-	out.Member = m.Email
-	out.App = &nodev1.AppAccess{KnowledgeBase: app.KnowledgeBase, Claims: claimsProto(app.Claims)}
-	out.Grants = grantProtos(p.tenant.GrantsOf(m.Email))
-	if app.Claims != nil && app.Claims.Subject != m.Email {
-		out.Grants = append(out.Grants, grantProtos(p.tenant.GrantsOf(app.Claims.Subject))...)
-	}
-}
-
 func (p *connectedApps) connect(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ConnectApp) {
 	r := op.ConnectApp
 	app := tenant.App{
@@ -65,7 +50,7 @@ func (p *connectedApps) connect(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 
 	p.execute(c, h, command{
 		rule: func() ([]kb.Event, error) {
-			if p.tenant.IsFromFormerProvider(app) { // the gateway may not know of the change yet
+			if p.tenant.SSO().IsFromFormerProvider(app) { // the gateway may not know of the change yet
 				return nil, tenant.AppGrantInvalidError()
 			}
 			return p.tenant.Members().ConnectApp(r.GetEmail(), r.GetSession(), app)
@@ -88,7 +73,7 @@ func (p *connectedApps) rotate(c grain.Call, h *nodev1.Header, op *nodev1.Tenant
 			return p.tenant.RotateAppToken(id, op.RotateAppToken.GetGeneration(), policy, p.cfg.Now())
 		},
 		reply: func() *nodev1.TenantReply {
-			rotation := &nodev1.AppRotation{Email: m.Email}
+			rotation := &nodev1.AppRotation{Email: m.Subject()}
 			if _, app, found := p.tenant.Members().FindApp(id); found {
 				rotation.Generation = app.Generation
 				rotation.ExpireTime = wire.Timestamp(app.End())

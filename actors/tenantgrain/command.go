@@ -51,7 +51,7 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 
 	events, err := cmd.rule()
 	if err == nil && dependsOnBindings(h) {
-		err = g.tenant.CheckAdminRemains(h.GetPrincipal(), events, g.cfg.Now())
+		err = g.tenant.Members().CheckAdminRemains(h.GetPrincipal(), events, g.cfg.Now())
 	}
 
 	var warnings []string
@@ -85,7 +85,7 @@ func requestHash(m *nodev1.TenantCall) string {
 	m = proto.CloneOf(m)
 	m.Header = nil
 	if k := m.GetCreateKey(); k != nil {
-		k.Id, k.Mac = "", nil
+		k.Id, k.Mac, k.CreatorEmail = "", nil, ""
 	}
 	if k := m.GetCreatePublicKey(); k != nil {
 		k.Id = ""

@@ -38,6 +38,7 @@ type tenantGrain struct {
 	deliveries  *webhook.Dispatcher // nil until the tenant has a webhook
 	apps        *connectedApps      // nil until a call about connected apps arrives
 	membership  *membership         // nil until a call about members arrives
+	sso         *singleSignOn       // nil until a call about people arrives
 	purge       purger
 }
 

@@ -1,8 +1,11 @@
 package tenantgrain
 
 import (
+	"fmt"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -13,7 +16,7 @@ import (
 // [tenant.IdentityProviderRemoved]. It does not contact the provider.
 func RepeatProviderChange(e kb.Event) *nodev1.TenantCall {
 	if set, ok := e.(*tenant.IdentityProviderSet); ok {
-		req := &granaryv1.SetIdentityProviderRequest{IdentityProvider: wire.IdentityProviderProto(&set.Provider)}
+		req := &granaryv1.SetIdentityProviderRequest{IdentityProvider: wire.IdentityProviderWithSecret(&set.Provider)}
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_SetIdentityProvider{SetIdentityProvider: req}}
 	}
 
@@ -21,31 +24,51 @@ func RepeatProviderChange(e kb.Event) *nodev1.TenantCall {
 	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteIdentityProvider{DeleteIdentityProvider: req}}
 }
 
-func (g *tenantGrain) setIdentityProvider(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_SetIdentityProvider) {
+func (p *singleSignOn) setProvider(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_SetIdentityProvider) {
 	provider := wire.IdentityProviderOf(op.SetIdentityProvider.GetIdentityProvider())
-	g.execute(c, h, command{
-		rule: func() ([]kb.Event, error) { return g.tenant.SetIdentityProvider(provider, g.cfg.Now()), nil },
+	sso := p.tenant.SSO()
+
+	var waiting int
+	p.execute(c, h, command{
+		rule: func() (unlinked []kb.Event, _ error) {
+			unlinked, waiting = sso.RelinkFor(provider, h.GetPrincipal(), p.cfg.Now())
+			return append(sso.SetIdentityProvider(provider, p.cfg.Now()), unlinked...), nil
+		},
 		reply: func() *nodev1.TenantReply {
-			stored := wire.IdentityProviderProto(g.tenant.IdentityProvider())
+			stored := wire.IdentityProviderProto(sso.IdentityProvider())
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_IdentityProvider{IdentityProvider: stored}}
 		},
-		warn: func(events []kb.Event) []string {
-			ending := g.tenant.CountAppsOfProvider(g.cfg.Now())
-			if len(events) == 0 || ending == 0 {
-				return nil
+		warn: func(events []kb.Event) (warnings []string) {
+			if ending := sso.CountAppsOfProvider(p.cfg.Now()); len(events) > 0 && ending > 0 {
+				warnings = warningf(
+					"Apps that members connected through the provider must be connected again: %d.",
+					ending,
+				)
 			}
-			return warningf("Apps that members connected through the provider must be connected again: %d.", ending)
+			if waiting > 0 {
+				warnings = append(warnings, fmt.Sprintf("Members who are linked to their previous account cannot use "+
+					"single sign-on: %d. Remove those who have left, and then run granary member relink --all.", waiting))
+			}
+			return warnings
 		},
 	})
 }
 
-func (g *tenantGrain) deleteIdentityProvider(
-	c grain.Call,
-	h *nodev1.Header,
-	_ *nodev1.TenantCall_DeleteIdentityProvider,
-) {
-	g.execute(c, h, command{
-		rule:  func() ([]kb.Event, error) { return g.tenant.DeleteIdentityProvider(g.cfg.Now()), nil },
+func (p *singleSignOn) deleteProvider(c grain.Call, h *nodev1.Header, _ *nodev1.TenantCall_DeleteIdentityProvider) {
+	p.execute(c, h, command{
+		rule: func() ([]kb.Event, error) {
+			events := p.tenant.SSO().DeleteIdentityProvider(p.cfg.Now())
+
+			// An internal call repeats a removal that a restore has lost.
+			if len(events) > 0 && p.tenant.SSO().IsRequired() && !h.GetInternal() {
+				return nil, apierror.Errorf(
+					apierror.CodeFailedPrecondition,
+					apierror.ReasonSSORequired,
+					"This would lock members out. First stop requiring single sign-on: granary member policy --require-sso=false",
+				)
+			}
+			return events, nil
+		},
 		reply: doneReply,
 		warn:  warnIfUnmatched("Nothing was removed: this tenant has no identity provider of its own."),
 	})

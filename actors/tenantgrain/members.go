@@ -2,6 +2,7 @@ package tenantgrain
 
 import (
 	"slices"
+	"strings"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -53,7 +54,7 @@ func (p *membership) create(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 
 	p.execute(c, h, command{
 		rule: func() ([]kb.Event, error) {
-			return p.tenant.AddMember(adminOf(h), m, grantsOf(r.GetGrants()), r.GetGroups())
+			return p.tenant.Members().AddMember(adminOf(h), m, grantsOf(r.GetGrants()), r.GetGroups())
 		},
 		reply: func() *nodev1.TenantReply { return p.memberReply(tenant.MemberPrefix + r.GetEmail()) },
 		warn:  func(events []kb.Event) []string { return p.describeInheritance(tenant.NormalizeEmail(m.Email), events) },
@@ -88,6 +89,15 @@ func (p *membership) withMember(name string, rule func(tenant.Member) ([]kb.Even
 
 func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UpdateMember) {
 	r := op.UpdateMember
+	switch strings.Join(r.GetUpdateMask().GetPaths(), ",") {
+	case "email":
+		p.changeAddress(c, h, r)
+		return
+	case "deactivated":
+		p.setDeactivated(c, h, r)
+		return
+	}
+
 	p.change(c, h, r.GetName(), func(m tenant.Member) (events []kb.Event, err error) {
 		paths := slices.Compact(slices.Sorted(slices.Values(r.GetUpdateMask().GetPaths())))
 		ofRoles := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
@@ -102,13 +112,15 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 			var decided []kb.Event
 			switch path {
 			case "grants":
-				decided, err = p.tenant.SetMemberGrants(adminOf(h), m, grantsOf(r.GetGrants()))
+				decided, err = p.tenant.Members().SetMemberGrants(adminOf(h), m, grantsOf(r.GetGrants()))
 			case "role":
-				decided, err = p.tenant.SetMemberRole(adminOf(h), m, role)
+				decided, err = p.tenant.Members().SetMemberRole(adminOf(h), m, role)
 			case "role_in_scopes":
-				decided, err = p.tenant.SetMemberRoleInScopes(adminOf(h), m, role)
+				decided, err = p.tenant.Members().SetMemberRoleInScopes(adminOf(h), m, role)
 			case "groups":
-				decided, err = p.tenant.SetMemberGroups(adminOf(h), m, r.GetGroups())
+				decided, err = p.tenant.Members().SetMemberGroups(adminOf(h), m, r.GetGroups())
+			case "email", "deactivated":
+				err = apierror.InvalidField("update_mask", "must have no other path beside "+path)
 			default:
 				err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
 					"update_mask: %q cannot be changed", path).With("path", path)
@@ -125,7 +137,7 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 func (p *membership) resetPassword(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ResetMemberPassword) {
 	r := op.ResetMemberPassword
 	p.change(c, h, r.GetName(), func(m tenant.Member) ([]kb.Event, error) {
-		events, err := p.tenant.ResetPassword(adminOf(h), m, p.invitationOf(r.GetInvitation()), p.cfg.Now())
+		events, err := p.tenant.Members().ResetPassword(adminOf(h), m, p.invitationOf(r.GetInvitation()), p.cfg.Now())
 		reset := tenant.AccountEvent{Kind: tenant.PasswordReset, Admin: h.GetPrincipal()}
 		return append(events, p.recordInHistory(m, reset)...), err
 	})
@@ -134,9 +146,12 @@ func (p *membership) resetPassword(c grain.Call, h *nodev1.Header, op *nodev1.Te
 func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteMember) {
 	var remaining []tenant.APIKey
 	var endingLinks int
+	removed := doneReply()
 	rule := func(m tenant.Member) ([]kb.Event, error) {
-		endingLinks = p.tenant.CountInvitationsBy(m.Email, p.cfg.Now())
-		events, keys := p.tenant.RemoveMember(m), p.tenant.KeysOfMember(m.Email)
+		endingLinks = p.tenant.Members().CountInvitationsBy(m.Subject(), p.cfg.Now())
+		removed.RemovedSubjects = p.tenant.Members().SubjectsOf(m.Email)
+
+		events, keys := p.tenant.Members().RemoveMember(m), p.tenant.Members().KeysOfMember(m.Email)
 		if !op.DeleteMember.GetRevokeApiKeys() {
 			remaining = keys
 			return events, nil
@@ -150,7 +165,7 @@ func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 
 	p.execute(c, h, command{
 		rule:  p.withMember(op.DeleteMember.GetName(), rule),
-		reply: doneReply,
+		reply: func() *nodev1.TenantReply { return removed },
 		warn: func([]kb.Event) []string {
 			return append(describeRemainingKeys(remaining), describeEndingLinks(endingLinks)...)
 		},
@@ -165,7 +180,7 @@ func (p *membership) repeatRevocation(c grain.Call, h *nodev1.Header, op *nodev1
 			if err != nil {
 				return nil, apierror.InvalidField("data", "is not an event of this release")
 			}
-			return p.tenant.RepeatMemberRevocation(lost), nil
+			return p.tenant.Members().RepeatMemberRevocation(lost), nil
 		},
 		reply: doneReply,
 	})
@@ -183,7 +198,7 @@ func (p *membership) list(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_
 	}
 
 	size := wire.PageSize(op.ListMembers.GetPageSize(), 1000)
-	page, more := p.tenant.SearchMembers(op.ListMembers.GetQuery(), after, size)
+	page, more := p.tenant.Members().SearchMembers(op.ListMembers.GetQuery(), after, size)
 	out := &granaryv1.ListMembersResponse{}
 	for _, m := range page {
 		out.Members = append(out.Members, p.memberProto(m))
@@ -212,17 +227,26 @@ func (p *membership) memberProto(m tenant.Member) *granaryv1.Member {
 		Name:            tenant.MemberPrefix + m.Email,
 		Email:           m.Email,
 		Grants:          accessGrants(p.tenant.GrantsOf(m.Email)),
-		Groups:          p.tenant.GroupsOfMember(m.Email),
+		Groups:          p.tenant.Members().GroupsOfMember(m.Email),
 		CreateTime:      wire.Timestamp(m.Created),
 		CreatedBy:       m.CreatedBy,
 		HasPassword:     m.PasswordHash != "",
 		HasSecondFactor: m.SecondFactor != nil,
 		LastSignInTime:  wire.Timestamp(m.LastSignIn),
+		Subject:         m.Subject(),
+		FormerEmails:    m.FormerEmails,
+		Deactivated:     m.Deactivated,
+
+		Provisioned:       p.tenant.SCIM().IsProvisioned(m),
+		ProvisionedGroups: p.tenant.SCIM().GroupsOf(m),
 	}
-	for _, k := range p.tenant.KeysOfMember(m.Email) {
+	for _, i := range m.Identities {
+		out.Identities = append(out.Identities, identityProto(i))
+	}
+	for _, k := range p.tenant.Members().KeysOfMember(m.Email) {
 		out.ApiKeys = append(out.ApiKeys, "apiKeys/"+k.ID)
 	}
-	if p.tenant.HasValidInvitation(m, p.cfg.Now()) {
+	if p.tenant.Members().HasValidInvitation(m, p.cfg.Now()) {
 		out.InvitationExpireTime = wire.Timestamp(m.Invitation.Expires)
 	}
 	return out

@@ -8,28 +8,6 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// completeAccess adds the member who has a session or a verified address, with their roles.
-func (p *membership) completeAccess(q *nodev1.GetAccess, out *nodev1.Access) {
-	m, found := p.tenant.Members().Find(q.GetEmail())
-	if q.GetSession() != "" {
-		var s tenant.Session
-		m, s, found = p.tenant.Members().FindSession(q.GetSession())
-		if !found || !s.IsValid(p.cfg.Now()) {
-			return
-		}
-		out.SessionExpireTime = wire.Timestamp(s.Expires)
-		out.RenewSession = s.NeedsRenewal(p.cfg.Now())
-	}
-	if !found {
-		return
-	}
-
-	out.Member = m.Email
-	if q.GetSubject() != m.Email { // otherwise these are the subject's roles
-		out.Grants = append(out.Grants, grantProtos(p.tenant.GrantsOf(m.Email))...)
-	}
-}
-
 func (p *membership) beginSignIn(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_BeginSignIn) {
 	m, err := p.findCandidate(h, op.BeginSignIn)
 	if err != nil {
@@ -39,6 +17,7 @@ func (p *membership) beginSignIn(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 
 	candidate := &nodev1.SignInCandidate{
 		Email:        m.Email,
+		Subject:      m.Subject(),
 		MemberId:     m.ID,
 		PasswordHash: m.PasswordHash,
 		Since:        wire.Timestamp(p.tenant.Since()),
@@ -52,7 +31,7 @@ func (p *membership) beginSignIn(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 // findCandidate returns the zero member for an unknown address, so that the gateway does the same work for it.
 func (p *membership) findCandidate(h *nodev1.Header, r *nodev1.BeginSignIn) (tenant.Member, error) {
 	if r.GetInvitation() != "" {
-		return p.tenant.Invitee(r.GetInvitation(), p.cfg.Now())
+		return p.tenant.Members().Invitee(r.GetInvitation(), p.cfg.Now())
 	}
 
 	m, _ := p.tenant.Members().Find(r.GetEmail())
@@ -68,7 +47,7 @@ func (p *membership) startSession(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 	var wrongCode error
 	p.execute(c, h, command{
 		rule: func() ([]kb.Event, error) {
-			events, err := p.tenant.StartSession(p.signInOf(h, r))
+			events, err := p.tenant.Members().StartSession(p.signInOf(h, r))
 			if err != nil && len(events) > 0 {
 				wrongCode = err
 				return events, nil

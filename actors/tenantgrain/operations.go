@@ -143,9 +143,28 @@ var operations = []operation{
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).setLLM),
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteLLM),
 
-	// The tenant's own identity provider, which getAccess reads.
-	define(kindWrite, grain.ResendWithKey, (*tenantGrain).setIdentityProvider),
-	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteIdentityProvider),
+	// Single sign-on. getAccess reads the provider.
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureSSO, (*singleSignOn).setProvider)),
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureSSO, (*singleSignOn).deleteProvider)),
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureSSO, (*singleSignOn).relink)),
+	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureSSO, (*singleSignOn).preview)),
+	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureSSO, (*singleSignOn).recordToken)).forOperators(),
+	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureSSO, (*singleSignOn).startSession)).forOperators(),
+	define(
+		kindLeasedWrite,
+		grain.ResendNever,
+		onPart((*tenantGrain).ensureSSO, (*singleSignOn).beginRecheck),
+	).forOperators(),
+	define(
+		kindWrite,
+		grain.ResendNever,
+		onPart((*tenantGrain).ensureSSO, (*singleSignOn).finishRecheck),
+	).forOperators(),
+
+	// Provisioning with SCIM.
+	define(kindRead, grain.ResendRead, onPart(provisioningOf, provisioning.list)),
+	define(kindWrite, grain.ResendNever, onPart(provisioningOf, provisioning.put)),
+	define(kindWrite, grain.ResendNever, onPart(provisioningOf, provisioning.remove)),
 
 	// Webhooks.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).getWebhook)),

@@ -66,13 +66,16 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		t.Errorf("without lease or idempotency key: %v, want %v", unleased, want)
 	}
 	want = []protoreflect.Name{
+		"begin_recheck",
 		"begin_sign_in",
 		"connect_app",
 		"create_tenant",
 		"delete_tenant",
 		"describe_tenant",
 		"end_session",
+		"finish_recheck",
 		"onboard_tenant",
+		"record_identity",
 		"record_storage",
 		"refund_sign_in",
 		"renew_session",
@@ -83,6 +86,7 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		"resume_tenant",
 		"rotate_app_token",
 		"start_session",
+		"start_sso_session",
 		"suspend_tenant",
 		"undelete_tenant",
 		"update_tenant",

@@ -41,12 +41,20 @@ func TestTheConsole_J1_J3(t *testing.T) {
 		t,
 		"clients",
 	).dir
+
+	fakeIdP := filepath.Join(t.TempDir(), "fakeidp")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-o", fakeIdP, "./cmd/dev/fakeidp")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+
 	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test")
 	c.Args = append(c.Args, testsize.Of("--workers=2", "--grep-invert=@long"))
 	c.Dir = filepath.Join(root, "gateway", "console", "web")
 	c.Env = append(
 		os.Environ(),
 		"CONSOLE_TEST_BINARY="+binary,
+		"CONSOLE_TEST_FAKE_IDP="+fakeIdP,
 		"CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
 		"PYTHONPATH="+python,
 		"PYTHONDONTWRITEBYTECODE=1",

@@ -25,7 +25,8 @@ func (l *Log) nameUsers(batch []storeapi.Access) {
 		}
 		mac.Reset()
 		key := a.KeyID
-		if a.Credential == "scoped_token" { // the same user, whichever key created the token
+		if a.Credential == "scoped_token" ||
+			a.Credential == "app" { // the same user, whichever key or app acts for them
 			key = ""
 		}
 		who := storeapi.AppendField(storeapi.AppendField(nil, a.Tenant), key)

@@ -46,6 +46,8 @@ type IssuerConfig struct {
 	Tenant string `yaml:"tenant"`
 	// SubjectPrefix is prepended to the subjects of its tokens, to separate users of different issuers.
 	SubjectPrefix string `yaml:"subject_prefix"`
+	// TrustEmail treats an address as verified unless the token says that it is not.
+	TrustEmail bool `yaml:"trust_email"`
 	// Leeway is the tolerated clock skew, at most [MaxLeeway]. Default [Leeway].
 	Leeway *time.Duration `yaml:"leeway"`
 	// Scopes are the OAuth scopes that clients must request to get a token for this server. They are public.

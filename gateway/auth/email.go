@@ -19,6 +19,11 @@ func (i *issuer) isEmailSubject(claims map[string]any, subject string) bool {
 	return strings.HasSuffix(name, "email") || name != "sub" && email != "" && strings.EqualFold(subject, email)
 }
 
+// isLoginSubject reports whether the subject is the name with which the user signs in.
+func (i *issuer) isLoginSubject() bool {
+	return i.Claims.Subject == "upn" || i.Claims.Subject == "preferred_username"
+}
+
 // isUnverified reports whether a token says that the address in a claim is not verified. xms_edov is the claim of
 // Microsoft Entra ID. Some issuers send these booleans as strings or numbers.
 func isUnverified(claims map[string]any, name string) bool {
@@ -34,8 +39,8 @@ func verificationFlags(name string) []string {
 	return []string{"email_verified", "xms_edov", name + "_verified"}
 }
 
-// verifiedEmail returns the address that links a token to a member, or "". The token must say that it is verified:
-// unlike for an alias, silence is not enough, because the link gives roles.
+// verifiedEmail returns the address that links a token to a member, or "". Unless the issuer's addresses are trusted,
+// the token must say that it is verified: unlike for an alias, silence is not enough, because the link gives roles.
 func (i *issuer) verifiedEmail(claims map[string]any) string {
 	// A prefix separates the issuer's users from all others, unless the operator trusts its addresses explicitly.
 	if i.SubjectPrefix != "" && i.Claims.Email == "" {
@@ -47,11 +52,14 @@ func (i *issuer) verifiedEmail(claims map[string]any) string {
 		_, there := claim(claims, flag)
 		return there
 	})
-	if !hasFlag || isUnverified(claims, name) {
+	if !hasFlag && !i.TrustEmail || isUnverified(claims, name) {
 		return ""
 	}
 
 	address, _, _ := text(claims, name)
+	if fallback := presetOf(i.provider).fallbackEmailClaim; address == "" && fallback != "" && i.TrustEmail {
+		address, _, _ = text(claims, fallback)
+	}
 	return tenant.NormalizeEmail(address)
 }
 
@@ -71,11 +79,13 @@ func (i *issuer) aliases(claims map[string]any, subject string) (ids []string) {
 			ids = append(ids, id)
 		}
 	}
-	isLogin := i.Claims.Subject == "upn" || i.Claims.Subject == "preferred_username"
-	if i.isEmailSubject(claims, subject) || isLogin && strings.Contains(subject, "@") {
+	if i.isEmailSubject(claims, subject) || i.isLoginSubject() && strings.Contains(subject, "@") {
 		add(i.SubjectPrefix + lowerEmail(subject))
 	}
-	if name := i.Claims.Email; name != "" && !isUnverified(claims, name) {
+
+	// Without a preset, naming the claim is how release 0.6.0 let an admin trust its addresses.
+	isTrusted := i.provider.GetPreset() == "" || i.verifiedEmail(claims) != ""
+	if name := i.Claims.Email; name != "" && isTrusted && !isUnverified(claims, name) {
 		if email, _, _ := text(claims, name); strings.Contains(email, "@") {
 			add(lowerEmail(email))
 		}

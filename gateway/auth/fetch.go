@@ -45,6 +45,12 @@ func get(ctx context.Context, c *http.Client, from string, limit int64) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+	return send(c, req, limit)
+}
+
+// send returns the body of a successful response, if it has at most limit bytes.
+func send(c *http.Client, req *http.Request, limit int64) ([]byte, error) {
+	from := req.URL.String()
 	req.Header.Set("Accept", "application/json")
 	res, err := c.Do(req)
 	if err != nil {
@@ -66,6 +72,9 @@ type discovery struct {
 	Issuer string `json:"issuer"`
 	Keys   string `json:"jwks_uri"`
 	Endpoints
+
+	Userinfo string          `json:"userinfo_endpoint"`
+	Scopes   json.RawMessage `json:"scopes_supported"` // raw, so that a malformed list does not make the keys unreadable
 }
 
 // discover asks an issuer where its keys and endpoints are (OpenID Connect Discovery 1.0, §4).

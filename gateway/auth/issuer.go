@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/tenant"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
@@ -26,6 +27,8 @@ type issuer struct {
 	now  func() time.Time
 	// operators are the audiences of operators' tokens, which no tenant's token has.
 	operators map[string]bool
+	// provider is set for a tenant's own.
+	provider *v1.IdentityProvider
 }
 
 // checked holds the claims of a fully verified token.
@@ -247,6 +250,11 @@ func (i *issuer) principal(c checked) (caller.Principal, error) {
 	p.VerifiedEmail = i.verifiedEmail(c.claims)
 	if !p.Valid() {
 		return caller.Principal{}, errShape("tenant or subject")
+	}
+
+	p.Identity = i.identity(c, p)
+	if !i.admitsDomain(c.claims, p.VerifiedEmail) {
+		return caller.Principal{}, errShape("domain")
 	}
 	return p, nil
 }

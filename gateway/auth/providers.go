@@ -30,6 +30,11 @@ type ProvidersConfig struct {
 	// Explain returns the text of an error that a tenant may see, since those of Transport may describe the server's
 	// network.
 	Explain func(error) string
+
+	// MaxAge is how long a provider's word on a person holds before a recheck must have renewed it.
+	MaxAge time.Duration
+	// MaxAgeWithoutRefresh takes its place if the provider issues no refresh token.
+	MaxAgeWithoutRefresh time.Duration
 }
 
 // Providers verifies the tokens of tenants' own identity providers. Each tenant has its own keys, fetches and waiters,
@@ -39,6 +44,8 @@ type Providers struct {
 	explain   func(error) string
 	operators map[string]bool // the audiences of operators' tokens
 	now       func() time.Time
+
+	maxAge, maxAgeWithoutRefresh time.Duration
 
 	mu     sync.Mutex
 	keys   map[string]*providerKeys // by tenant
@@ -68,6 +75,9 @@ func (t *Tokens) NewProviders(cfg ProvidersConfig) *Providers {
 		operators: t.operators,
 		now:       t.now,
 		keys:      make(map[string]*providerKeys),
+
+		maxAge:               cfg.MaxAge,
+		maxAgeWithoutRefresh: cfg.MaxAgeWithoutRefresh,
 	}
 }
 
@@ -118,7 +128,7 @@ func (p *Providers) Verify(
 	if err != nil {
 		return caller.Principal{}, err
 	}
-	if name, _ := t.claims["iss"].(string); name != provider.GetIssuer() {
+	if !isIssuedBy(t, provider) {
 		return caller.Principal{}, errShape("iss")
 	}
 
@@ -127,7 +137,7 @@ func (p *Providers) Verify(
 		return caller.Principal{}, caller.Unreachable()
 	}
 
-	i := &issuer{IssuerConfig: ProviderConfig(tenant, provider), keys: keys, now: p.now, operators: p.operators}
+	i := p.issuerOf(tenant, provider, keys)
 	verified, err := i.check(ctx, t)
 	if err != nil {
 		return caller.Principal{}, err
@@ -136,6 +146,22 @@ func (p *Providers) Verify(
 	// The tenant is the one that set the provider. A claim of that name is the provider's own business.
 	delete(verified.claims, i.Claims.Tenant)
 	return i.principal(verified)
+}
+
+// isIssuedBy reports whether an unverified token names a provider. Google documents that it may leave out the scheme.
+func isIssuedBy(t parsed, provider *v1.IdentityProvider) bool {
+	name, _ := t.claims["iss"].(string)
+	return name == provider.GetIssuer() || provider.GetPreset() == "google" && "https://"+name == provider.GetIssuer()
+}
+
+func (p *Providers) issuerOf(tenant string, provider *v1.IdentityProvider, keys *keySet) *issuer {
+	return &issuer{
+		IssuerConfig: ProviderConfig(tenant, provider),
+		keys:         keys,
+		now:          p.now,
+		operators:    p.operators,
+		provider:     provider,
+	}
 }
 
 // keysOf returns the key set of a tenant's provider, or nil after Close.

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,6 +39,7 @@ func ProviderConfig(tenant string, p *v1.IdentityProvider) IssuerConfig {
 		Tenant:     tenant,
 		Roles:      p.GetRoles(),
 		Scopes:     p.GetScopes(),
+		TrustEmail: p.GetTrustEmail(),
 		Claims: ClaimNames{
 			Subject: p.GetSubjectClaim(),
 			Roles:   p.GetRolesClaim(),
@@ -49,13 +51,16 @@ func ProviderConfig(tenant string, p *v1.IdentityProvider) IssuerConfig {
 		c.Roles = map[string]string{} // nil would make the provider's own role "admin" an admin here
 	}
 	if len(c.Scopes) == 0 {
+		c.Scopes = p.GetEndpoints().GetDefaultScopes()
+	}
+	if len(c.Scopes) == 0 {
 		c.Scopes = []string{"email"} // the address links a user to a member
 	}
 
 	if p.GetClientId() != "" {
 		c.Console = &ConsoleClient{
 			ClientID:   p.GetClientId(),
-			Name:       p.GetDisplayName(),
+			Name:       cmp.Or(p.GetDisplayName(), presetOf(p).name),
 			Parameters: p.GetParameters(),
 			IDToken:    p.GetUseIdToken(),
 		}
@@ -105,7 +110,7 @@ func (p *Providers) checkSettings(tenant string, provider *v1.IdentityProvider) 
 	}
 
 	// The source comes first, because its error says that an issuer is a URL.
-	return cmp.Or(c.checkSource(), c.checkTrust(), c.checkMeaning(), c.checkConsole())
+	return cmp.Or(c.checkSource(), c.checkTrust(), c.checkMeaning(), c.checkConsole(), checkPreset(provider))
 }
 
 // probe reads a provider's discovery document and keys.
@@ -128,15 +133,22 @@ func (p *Providers) probe(ctx context.Context, provider *v1.IdentityProvider) (*
 	if provider.GetClientId() == "" {
 		return nil, nil
 	}
-	return doc.providerEndpoints()
+	return doc.providerEndpoints(provider)
 }
 
-// providerEndpoints checks the endpoints to which a tenant's provider sends browsers, and converts them.
-func (d discovery) providerEndpoints() (*v1.IdentityProviderEndpoints, error) {
+// providerEndpoints checks the endpoints of a sign-in at a tenant's provider, and converts them.
+func (d discovery) providerEndpoints(provider *v1.IdentityProvider) (*v1.IdentityProviderEndpoints, error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
-	for _, address := range d.addresses() {
+
+	addresses := d.addresses()
+	if provider.GetPreset() == "" {
+		d.Userinfo = ""
+	} else if d.Userinfo != "" {
+		addresses = append(addresses, d.Userinfo)
+	}
+	for _, address := range addresses {
 		if len(address) > maxEndpointBytes {
 			return nil, fmt.Errorf("an endpoint is longer than %d bytes", maxEndpointBytes)
 		}
@@ -147,6 +159,9 @@ func (d discovery) providerEndpoints() (*v1.IdentityProviderEndpoints, error) {
 		}
 	}
 
+	var scopes []string
+	_ = json.Unmarshal(d.Scopes, &scopes) // without a list, no optional scope is requested
+
 	isUnused := func(alg string) bool { return !slices.Contains(d.IDTokenAlgorithms, alg) }
 	return &v1.IdentityProviderEndpoints{
 		Authorization:     d.Authorization,
@@ -155,6 +170,8 @@ func (d discovery) providerEndpoints() (*v1.IdentityProviderEndpoints, error) {
 		EndSession:        d.EndSession,
 		IdTokenAlgorithms: slices.DeleteFunc(slices.Clone(providerAlgorithms), isUnused),
 		SendsIssuer:       d.NamesItself,
+		Userinfo:          d.Userinfo,
+		DefaultScopes:     presetOf(provider).defaultScopes(scopes),
 	}, nil
 }
 

@@ -40,6 +40,7 @@ var checks = map[string]string{
 	"roles":                        caller.CauseClaims,
 	"subject":                      caller.CauseClaims,
 	"subject or roles":             caller.CauseClaims,
+	"domain":                       caller.CauseClaims,
 	"unverified email":             caller.CauseClaims,
 	"audience or tenant":           caller.CauseClaims,
 	"audience, tenant or subject":  caller.CauseClaims,
@@ -58,6 +59,7 @@ var details = map[string]string{
 	"no exp":           "invalid_claims",
 	"alg":              "wrong_algorithm",
 	"unverified email": "unverified_email",
+	"domain":           "wrong_domain",
 }
 
 // errShape returns the error for a malformed token, or for one with an invalid part.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
@@ -58,18 +58,33 @@ const (
 type accessKey struct {
 	tenant, key, subject string
 	email                string // with subject: its verified address
+	identity             string // with subject: what its provider states, encoded
+	member               string // with subject: the id of the member who created a scoped token
 	session              string // the digest of a session token that a server issued
 	app                  string // the id in an app's token that a server issued
 	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]
+	deniedAs             string // with principals: those that count only in deny lists
 	provider             bool   // instead of a credential: the tenant's identity provider is wanted
 }
 
 // weight is the number of callers that an entry counts as. A tenant's provider can sign any number of tokens with
 // long lists of groups, so the count of entries alone would not bound the memory.
-func (k accessKey) weight() int { return 1 + len(k.principals)/principalBytesPerCaller }
+func (k accessKey) weight() int {
+	return 1 + (len(k.principals)+len(k.deniedAs)+len(k.identity))/principalBytesPerCaller
+}
 
-// cacheKey identifies the principal's credential, or the parent of a scoped token.
+// cacheKey has all that the tenant's reply about the principal depends on.
 func (p Principal) cacheKey() accessKey {
+	key := p.callerKey()
+	if p.Identity != nil {
+		encoded, _ := proto.Marshal(p.Identity) // its strings come from JSON, so they are valid UTF-8
+		key.identity = string(encoded)
+	}
+	return key
+}
+
+// callerKey identifies the principal's credential, or the parent of a scoped token. A renewed token has the same one.
+func (p Principal) callerKey() accessKey {
 	if p.App != "" {
 		return accessKey{tenant: p.Tenant, app: p.App}
 	}
@@ -77,7 +92,12 @@ func (p Principal) cacheKey() accessKey {
 		return accessKey{tenant: p.Tenant, key: p.KeyID}
 	}
 	if p.Scoped {
-		return accessKey{tenant: p.Tenant, subject: p.Claims.GetParentSubject(), email: p.Claims.GetParentEmail()}
+		return accessKey{
+			tenant:  p.Tenant,
+			subject: p.Claims.GetParentSubject(),
+			email:   p.Claims.GetParentEmail(),
+			member:  p.Claims.GetParentMemberId(),
+		}
 	}
 	if p.Session != "" {
 		return accessKey{tenant: p.Tenant, session: p.Session}
@@ -181,11 +201,14 @@ func elapsed(then, now time.Time) time.Duration {
 // the first request often has to activate the tenant.
 func (auth *Authenticator) lookupAccess(ctx context.Context, id accessKey) (t accessResult, err error) {
 	e := auth.cache.entry(id, auth.now())
-	for range accessAttempts {
-		if t, err = auth.lookupOnce(ctx, id, e); t.fresh || err != nil {
-			break
+	auth.awaitRecheck(ctx, func() *nodev1.Access {
+		for range accessAttempts {
+			if t, err = auth.lookupOnce(ctx, id, e); t.fresh || err != nil {
+				break
+			}
 		}
-	}
+		return t.access
+	})
 	return t, err
 }
 
@@ -246,40 +269,6 @@ func (auth *Authenticator) refreshAccess(id accessKey, e *accessEntry) {
 	})
 }
 
-func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*nodev1.Access, error) {
-	var principals []string
-	if id.principals != "" {
-		principals = strings.Split(id.principals, principalSeparator)
-	}
-	answer, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
-		Header: SystemHeader(id.tenant),
-		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{
-			App:        id.app,
-			KeyId:      id.key,
-			Subject:    id.subject,
-			Principals: principals,
-			Email:      id.email,
-			Session:    id.session,
-
-			IdentityProvider: id.provider,
-		}}})
-	if err != nil {
-		return nil, err
-	}
-	reply, ok := answer.(*nodev1.TenantReply)
-	switch {
-	case ok && reply.GetError() != nil:
-		return nil, rpc.DomainError(reply.GetError())
-	case !ok || reply.GetAccess() == nil:
-		return nil, rpc.ErrReply
-	}
-
-	if reply.GetAccess().GetRenewSession() {
-		auth.startBackground(func() { auth.renewSession(id) })
-	}
-	return reply.GetAccess(), nil
-}
-
 // Unreachable is the error for a caller whose tenant is unavailable.
 func Unreachable() error {
 	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
@@ -310,6 +299,7 @@ func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p 
 	if err := auth.admitTenant(a); err != nil {
 		return p, err
 	}
+	p.Person = a.GetPerson() // what it withholds applies also if it is stale
 	if t.fresh {
 		p.linkMember(a)
 		p.Grants = append(p.Grants, boundGrants(p, a)...)
@@ -359,10 +349,10 @@ var errUnknownTenant = withCause(
 	errors.New("the tenant does not exist, and tenants are not created on first use"),
 )
 
-// admitTenant refuses the users of a tenant that is not active.
+// admitTenant refuses the users of a tenant that is not active, and a person whom it does not admit.
 func (auth *Authenticator) admitTenant(a *nodev1.Access) error {
 	if a.GetUnknownTenant() && auth.cfg.RefuseUnknownTenants {
 		return errUnknownTenant
 	}
-	return tenant.State(a.GetState()).Admits()
+	return cmp.Or(tenant.State(a.GetState()).Admits(), auth.checkPerson(a.GetPerson()))
 }

@@ -1,6 +1,7 @@
 package caller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -44,8 +45,8 @@ func (auth *Authenticator) admitApp(ctx context.Context, token string) (Principa
 		return Principal{}, Unreachable()
 	case app == nil:
 		return Principal{}, errAppDisconnected
-	case app.GetClaims() == nil && auth.cfg.PasswordsDisabled: // it would outlast the session that connected it
-		return Principal{}, errNoPasswords
+	case app.GetClaims() == nil && !t.access.GetPerson().GetSso() && auth.cfg.PasswordsDisabled:
+		return Principal{}, errNoPasswords // it would outlast the session that connected it
 	case app.GetClaims().GetProviderVersion() != 0 && auth.cfg.Providers == nil:
 		return Principal{}, errProviderChanged
 	}
@@ -60,15 +61,14 @@ func (auth *Authenticator) admitApp(ctx context.Context, token string) (Principa
 func (p *Principal) actAsMember(a *nodev1.Access) {
 	claims := a.GetApp().GetClaims()
 
-	p.Member = a.GetMember()
-	p.Subject = p.Member
+	p.notePerson(a)
 	p.linkedSubject = claims.GetSubject()
 	p.Aliases = claims.GetAliases()
 	p.Groups = claims.GetGroups()
 	p.GroupsIncomplete = claims.GetGroupsIncomplete()
 
 	// The roles of the member's token become grants only, so that nothing reads them unlimited.
-	p.Workspace = claims.GetWorkspace()
+	p.Workspace = cmp.Or(claims.GetWorkspace(), a.GetPerson().GetWorkspace())
 	p.appScope = a.GetApp().GetKnowledgeBase()
 	p.Grants = append(tokenGrants(Principal{Roles: claims.GetRoles(), Workspace: p.Workspace}), boundGrants(*p, a)...)
 }
@@ -77,6 +77,14 @@ func (p *Principal) actAsMember(a *nodev1.Access) {
 func (p Principal) TokenClaims() *nodev1.TokenClaims {
 	if p.Session != "" {
 		return nil
+	}
+
+	// The tenant keeps the denials of what no longer gives access.
+	if p.Person.GetForeignAddress() {
+		p.Aliases = nil
+	}
+	if p.Person.GetGroupsSuperseded() {
+		p.Groups = nil
 	}
 	return &nodev1.TokenClaims{
 		Subject:          p.TokenSubject(),

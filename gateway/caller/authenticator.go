@@ -16,6 +16,7 @@ type Config struct {
 	Verifier             Verifier
 	Operators            OperatorVerifier
 	Providers            ProviderVerifier
+	Rechecker            Rechecker
 	HasTenant            func(ctx context.Context, tenant string) (bool, error)
 	Meters               Meters
 	Observer             interface{ CredentialRefused(cause string) }

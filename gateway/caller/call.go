@@ -25,6 +25,7 @@ const (
 	CredentialApp      = "app"
 	CredentialSession  = "session"
 	CredentialPassword = "password" // also an invitation, with which a password is set
+	CredentialSSO      = "sso"      // a sign-in at the tenant's own identity provider
 	CredentialOperator = "operator"
 )
 
@@ -126,7 +127,7 @@ type Call struct {
 	Revision  int64     // of the knowledge base, from the last reply of its grain
 	Bypass    string    // how the call bypassed access rules, for the audit log; see NoteBypass
 
-	SignedIn bool // the call is a sign-in that has proved who Principal is
+	SignedInWith string // the kind of credential by which a sign-in has proved who Principal is
 
 	AsUser *v1.EndUser // applies to operations that have no as_user of their own
 

@@ -81,10 +81,13 @@ type Principal struct {
 	// GroupsIncomplete means that the token has groups that it does not list. See [kb.Reader].
 	GroupsIncomplete bool
 
-	Member        string // the address of the member who calls, which is then also the Subject
+	Member        string // the address of the member who calls; the Subject is then theirs
 	Session       string // the digest of the member's session token; "" for other credentials
 	VerifiedEmail string // of an access token whose issuer may link it to a member
-	linkedSubject string // the subject in an access token that is linked to a member
+	linkedSubject string // the subject in an access token, if the tenant knows its holder by another one
+
+	Identity *nodev1.Identity     // what a token of an identity provider states; never changed
+	Person   *nodev1.PersonAccess // what the tenant knows about the caller; nil for keys and scoped tokens
 
 	App      string // the id of the connected app that calls as Member; "" for other credentials
 	appScope string // the only knowledge base that the app may read; "" for all of the member's

@@ -39,7 +39,7 @@ func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo
 		return nil
 	}
 	if uncounted[info.Spec.Procedure] && !p.Scoped { // an end user must not use up the allowance of the parent key
-		if now := auth.now(); auth.cache.entry(p.cacheKey(), now).takeExempt(now) {
+		if now := auth.now(); auth.cache.entry(p.callerKey(), now).takeExempt(now) {
 			return nil
 		}
 	}

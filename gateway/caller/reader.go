@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -36,22 +37,35 @@ func principalsOf(user string, groups []string) []string {
 	return out
 }
 
-// principals returns what the credential itself matches in access rules. A scoped token never acts as its key.
-func (p Principal) principals() []string {
+// principals returns what the credential itself matches in access rules, and what it matches only in deny lists. A
+// scoped token never acts as its key.
+func (p Principal) principals() (allowed, deniedAs []string) {
 	switch {
 	case p.Scoped || p.User != "":
-		return principalsOf(p.User, p.Groups)
+		return principalsOf(p.User, p.Groups), nil
 	case p.KeyID != "":
-		return []string{kb.KeyPrefix + p.KeyID}
+		return []string{kb.KeyPrefix + p.KeyID}, nil
 	}
-	principals := principalsOf(p.Subject, p.Groups)
+
+	add := func(givesAccess bool, prefix string, ids ...string) {
+		for _, id := range ids {
+			if givesAccess {
+				allowed = append(allowed, prefix+id)
+			} else {
+				deniedAs = append(deniedAs, prefix+id)
+			}
+		}
+	}
+
+	ownsAddress := !p.Person.GetForeignAddress()
+	add(true, kb.UserPrefix, p.userID())
+	add(!p.Person.GetGroupsSuperseded(), kb.GroupPrefix, p.Groups...)
 	if p.linkedSubject != "" {
-		principals = append(principals, kb.UserPrefix+p.linkedSubject)
+		add(ownsAddress || !principal.IsAddress(p.linkedSubject), kb.UserPrefix, p.linkedSubject)
 	}
-	for _, id := range p.Aliases {
-		principals = append(principals, kb.UserPrefix+id)
-	}
-	return principals
+	add(ownsAddress, kb.UserPrefix, p.Aliases...)
+	add(false, kb.UserPrefix, p.Identity.GetAddresses()...)
+	return allowed, deniedAs
 }
 
 // SeesAllDocuments reports whether the principal bypasses the access rules of every knowledge base.
@@ -62,14 +76,17 @@ func (p Principal) SeesAllDocuments() bool {
 // expand adds the groups of the tenant's directory to a credential's principals. It also returns the tenant's answer, which
 // has the roles that are bound to the groups, or nil if the tenant has no groups.
 func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Reader, *nodev1.Access, error) {
+	principals, deniedAs := p.principals()
+
 	// An id with a control character could pass for two, and no rule can name it.
-	principals := slices.DeleteFunc(p.principals(), func(s string) bool {
+	principals = slices.DeleteFunc(principals, func(s string) bool {
 		return strings.Contains(s, principalSeparator)
 	})
 	if !p.hasGroups || p.Unverified || len(principals) == 0 {
-		r := kb.NewReader(principals)
+		r := kb.NewReader(principals, deniedAs...)
 		return &nodev1.Reader{
 			Principals:       r.Principals,
+			DeniedAs:         r.DeniedAs,
 			Digest:           r.Digest,
 			GroupsIncomplete: p.Unverified,
 			IsPublic:         p.Public != nil,
@@ -78,6 +95,7 @@ func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Re
 	t, err := auth.lookupAccess(ctx, accessKey{
 		tenant:     p.Tenant,
 		principals: strings.Join(principals, principalSeparator),
+		deniedAs:   strings.Join(deniedAs, principalSeparator),
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -97,7 +115,7 @@ func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) erro
 	if err != nil {
 		return err
 	}
-	if p.Reader = reader; p.GroupsIncomplete {
+	if p.Reader = reader; p.GroupsIncomplete && !p.Person.GetGroupsSuperseded() {
 		p.Reader = &nodev1.Reader{
 			Principals:       reader.GetPrincipals(),
 			DeniedAs:         reader.GetDeniedAs(),
@@ -134,9 +152,14 @@ func (auth *Authenticator) PrepareAccess(ctx context.Context, msg *nodev1.Knowle
 		return nil
 	}
 	// The answer is not cached: the caller chooses the user, and may just have changed their groups.
-	a, err := auth.fetchAccess(ctx, accessKey{
-		tenant:     h.GetTenant(),
-		principals: strings.Join(principals, principalSeparator),
+	var a *nodev1.Access
+	var err error
+	auth.awaitRecheck(ctx, func() *nodev1.Access {
+		a, err = auth.fetchAccess(ctx, accessKey{
+			tenant:     h.GetTenant(),
+			principals: strings.Join(principals, principalSeparator),
+		})
+		return a
 	})
 	if h.AsUser = a.GetReader(); err == nil && h.GetAsUser() == nil {
 		return rpc.ErrReply
@@ -186,5 +209,5 @@ func (p Principal) Self() string {
 	if p.KeyID != "" {
 		return kb.KeyPrefix + p.KeyID
 	}
-	return kb.UserPrefix + p.Subject
+	return kb.UserPrefix + p.userID()
 }

@@ -41,7 +41,7 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 		return Unauthenticated()
 	}
 	if err := auth.admitTenant(a); err != nil {
-		if IsLockedOut(err) {
+		if IsLockedOut(err) || IsUnavailable(err) {
 			return err
 		}
 		c.AuthFailure = authFailure(err)
@@ -55,7 +55,9 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 		if err := auth.delegate(ctx, &p, a); err != nil {
 			return err
 		}
-	case p.KeyID != "", p.Session != "":
+	case p.Session != "":
+		p.resumeSession(a)
+	case p.KeyID != "":
 		p.Grants = accessGrants(a)
 	default:
 		p.linkMember(a)

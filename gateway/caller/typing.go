@@ -125,7 +125,7 @@ func isSmallSearch(req *v1.SearchRequest) bool {
 // typist returns who is typing, and false unless the caller is an end user.
 func (c *Call) typist() (typist, bool) {
 	user := c.EndUser()
-	return typist{c.Principal.cacheKey(), user}, user != ""
+	return typist{c.Principal.callerKey(), user}, user != ""
 }
 
 // deferSearchCharge reports whether a call is a search that may be a keystroke. Only its request can tell, so

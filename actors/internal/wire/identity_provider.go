@@ -18,6 +18,11 @@ func IdentityProviderOf(p *granaryv1.IdentityProvider) tenant.IdentityProvider {
 		RolesClaim:   p.GetRolesClaim(),
 		GroupsClaim:  p.GetGroupsClaim(),
 		EmailClaim:   p.GetEmailClaim(),
+		Preset:       p.GetPreset(),
+		ClientSecret: tenant.Secret(p.GetClientSecret()),
+		DefaultRole:  tenant.Role(p.GetDefaultRole()),
+		TrustEmail:   p.GetTrustEmail(),
+		Domains:      append([]string(nil), p.GetDomains()...),
 	}
 	if len(p.GetParameters()) > 0 {
 		out.Parameters = p.GetParameters()
@@ -34,12 +39,14 @@ func IdentityProviderOf(p *granaryv1.IdentityProvider) tenant.IdentityProvider {
 			EndSession:        e.GetEndSession(),
 			IDTokenAlgorithms: append([]string(nil), e.GetIdTokenAlgorithms()...),
 			SendsIssuer:       e.GetSendsIssuer(),
+			Userinfo:          e.GetUserinfo(),
+			DefaultScopes:     append([]string(nil), e.GetDefaultScopes()...),
 		}
 	}
 	return out
 }
 
-// IdentityProviderProto converts an identity provider. It returns nil for nil.
+// IdentityProviderProto converts an identity provider, without its client secret. It returns nil for nil.
 func IdentityProviderProto(p *tenant.IdentityProvider) *granaryv1.IdentityProvider {
 	if p == nil {
 		return nil
@@ -59,6 +66,12 @@ func IdentityProviderProto(p *tenant.IdentityProvider) *granaryv1.IdentityProvid
 		EmailClaim:   p.EmailClaim,
 		Roles:        p.Roles,
 		UpdateTime:   Timestamp(p.Updated),
+
+		Preset:          p.Preset,
+		HasClientSecret: p.ClientSecret != "",
+		DefaultRole:     string(p.DefaultRole),
+		TrustEmail:      p.TrustEmail,
+		Domains:         p.Domains,
 	}
 	if e := p.Endpoints; e != nil {
 		out.Endpoints = &granaryv1.IdentityProviderEndpoints{
@@ -68,7 +81,18 @@ func IdentityProviderProto(p *tenant.IdentityProvider) *granaryv1.IdentityProvid
 			EndSession:        e.EndSession,
 			IdTokenAlgorithms: e.IDTokenAlgorithms,
 			SendsIssuer:       e.SendsIssuer,
+			Userinfo:          e.Userinfo,
+			DefaultScopes:     e.DefaultScopes,
 		}
+	}
+	return out
+}
+
+// IdentityProviderWithSecret is [IdentityProviderProto] for messages that stay inside the cluster.
+func IdentityProviderWithSecret(p *tenant.IdentityProvider) *granaryv1.IdentityProvider {
+	out := IdentityProviderProto(p)
+	if out != nil {
+		out.ClientSecret = string(p.ClientSecret)
 	}
 	return out
 }

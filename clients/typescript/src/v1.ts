@@ -29,6 +29,7 @@ export * from "./gen/granary/v1/llm_pb.js";
 export * from "./gen/granary/v1/media_pb.js";
 export * from "./gen/granary/v1/member_pb.js";
 export * from "./gen/granary/v1/order_pb.js";
+export * from "./gen/granary/v1/provisioning_pb.js";
 export * from "./gen/granary/v1/quality_pb.js";
 export * from "./gen/granary/v1/record_import_pb.js";
 export * from "./gen/granary/v1/scaling_pb.js";

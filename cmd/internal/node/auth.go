@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"os"
+	"time"
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/gateway/auth"
@@ -25,6 +26,9 @@ func (c *Completed) checkAuth() error {
 	}
 	if err := c.Auth.Apps.Check(); err != nil {
 		errs = append(errs, configErrorf("auth.apps.%w", err))
+	}
+	if c.Auth.SSOMaxAge < 2*time.Second { // gateways cache access for one
+		errs = append(errs, configErrorf("auth.sso_max_age must be at least 2s"))
 	}
 	if err := auth.CheckIssuers(c.Auth.Issuers); err != nil {
 		errs = append(errs, configErrorf("auth.issuers: %w", err))

@@ -118,6 +118,8 @@ type AuthConfig struct {
 	Issuers []auth.IssuerConfig `yaml:"issuers"`
 	// ForbidTenantProviders keeps tenants from setting their own identity provider, and ignores those that they have set.
 	ForbidTenantProviders bool `yaml:"forbid_tenant_providers"`
+	// SSOMaxAge is how long a session or app of single sign-on works after the provider last confirmed the person.
+	SSOMaxAge time.Duration `yaml:"sso_max_age"`
 	// Passwords configures how members sign in with a password.
 	Passwords members.Passwords `yaml:"passwords"`
 }
@@ -310,6 +312,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultPasswords()
 	out.Auth.Apps.SSOLifetime = cmp.Or(out.Auth.Apps.SSOLifetime, oauth.DefaultSSOLifetime)
 	out.Auth.Apps.RefreshGrace = cmp.Or(out.Auth.Apps.RefreshGrace, oauth.DefaultRefreshGrace)
+	out.Auth.SSOMaxAge = cmp.Or(out.Auth.SSOMaxAge, auth.DefaultMaxAge)
 	out.defaultRedis()
 	out.defaultCluster()
 	return out, errors.Join(

@@ -20,6 +20,9 @@ func (n *Node) startIdentityProviders() gateway.IdentityProviders {
 	providers := n.tokens.NewProviders(auth.ProvidersConfig{
 		Transport: fetch.New(n.cfg.fetchConfig()).Client().Transport,
 		Explain:   explainFetchError,
+
+		MaxAge:               n.cfg.Auth.SSOMaxAge,
+		MaxAgeWithoutRefresh: n.cfg.Auth.Apps.SSOLifetime,
 	})
 	n.push("identity providers of tenants", func(context.Context) error {
 		providers.Close()

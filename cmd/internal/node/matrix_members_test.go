@@ -87,7 +87,9 @@ func TestPublicMethodsTrustOnlyTheProofInTheirRequest_M6(t *testing.T) {
 			Password: session,
 			Change:   &granaryv1.ChangeSecondFactorRequest_Remove{Remove: true},
 		},
-		"SignOut": &granaryv1.SignOutRequest{Token: session[:len(session)-1]},
+		"BeginSingleSignOn":  &granaryv1.BeginSingleSignOnRequest{Tenant: "acme"},
+		"FinishSingleSignOn": &granaryv1.FinishSingleSignOnRequest{Attempt: session, CallbackUrl: "/"},
+		"SignOut":            &granaryv1.SignOutRequest{Token: session[:len(session)-1]},
 	}
 
 	for _, rpc := range slices.DeleteFunc(allRPCs(), needsCredential) {
@@ -97,7 +99,11 @@ func TestPublicMethodsTrustOnlyTheProofInTheirRequest_M6(t *testing.T) {
 		}
 		for _, authorization := range []string{"", "Bearer " + session, m.token("acme", "", "admin")} {
 			a := m.w.call(rpc, overConnect, authorization, request)
-			if (a.code == connect.CodeUnauthenticated) == (rpc.Name() == "SignOut") {
+			refusal := connect.CodeUnauthenticated
+			if strings.HasSuffix(string(rpc.Name()), "SingleSignOn") {
+				refusal = connect.CodeFailedPrecondition
+			}
+			if (a.code == refusal) == (rpc.Name() == "SignOut") {
 				t.Errorf("%s: %v %s", rpc.FullName(), a.code, a.text)
 			}
 		}

@@ -44,6 +44,24 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"SetIdentityProvider": one(func(m *matrix) proto.Message {
 		return &granaryv1.SetIdentityProviderRequest{IdentityProvider: providerSettings(m.idp)}
 	}),
+	"BeginTestSignIn": one(func(m *matrix) proto.Message {
+		settings := providerSettings(m.idp)
+		settings.Preset = "oidc"
+		return &granaryv1.BeginTestSignInRequest{IdentityProvider: settings}
+	}),
+	"FinishTestSignIn": one(func(*matrix) proto.Message {
+		return &granaryv1.FinishTestSignInRequest{Attempt: "none", CallbackUrl: "none"}
+	}),
+	"RelinkMembers": one(func(*matrix) proto.Message {
+		return &granaryv1.RelinkMembersRequest{Members: &granaryv1.RelinkMembersRequest_All{All: true}}
+	}),
+	"ListScimResources": one(func(*matrix) proto.Message { return &granaryv1.ListScimResourcesRequest{Limit: 1} }),
+	"PutScimResource": one(func(*matrix) proto.Message {
+		return &granaryv1.PutScimResourceRequest{Resource: &granaryv1.ScimResource{Id: "none", UniqueName: "eve"}}
+	}),
+	"DeleteScimResource": one(
+		func(*matrix) proto.Message { return &granaryv1.DeleteScimResourceRequest{Name: "none"} },
+	),
 	"DeleteIdentityProvider": one(func(*matrix) proto.Message { return &granaryv1.DeleteIdentityProviderRequest{} }),
 
 	"CreateKnowledgeBase": one(func(*matrix) proto.Message {

@@ -294,6 +294,7 @@ var unlike = map[string]bool{
 	"BatchCreateMembers": true,
 
 	"SetIdentityProvider": true, // it has the time of the change
+	"BeginTestSignIn":     true, // its state is random
 
 	// These errors name the missing resource.
 	"GetFile":                 true,

@@ -24,6 +24,18 @@ func subjectOf(event kb.Event) string {
 		return "API key " + e.ID
 	case *tenant.MemberRemoved:
 		return "member " + e.ID
+	case *tenant.MemberAddressChanged: // later changes depend on each of them
+		return fmt.Sprintf("address of member %s at %d", e.ID, e.Time.UnixNano())
+	case *tenant.MemberDeactivationSet:
+		return "deactivation of member " + e.ID
+	case *tenant.IdentityRecorded:
+		return fmt.Sprintf("account of member %s at %q", e.ID, e.Identity.Issuer)
+	case *tenant.IdentityRevoked:
+		return "single sign-on of member " + e.ID
+	case *tenant.IdentitiesUnlinked:
+		return "accounts of member " + e.ID
+	case *tenant.SSOPolicySet:
+		return "requirement of single sign-on"
 	case *tenant.CredentialsSet:
 		return "password of member " + e.ID
 	case *tenant.SessionEnded:

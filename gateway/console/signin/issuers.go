@@ -46,6 +46,7 @@ type offer struct {
 	IDToken    bool              `json:"idToken"`
 	Operator   bool              `json:"operator"`
 	Tenant     string            `json:"tenant,omitempty"` // whose own provider it is
+	Server     bool              `json:"server,omitempty"` // the server performs the sign-in
 	Endpoints  *auth.Endpoints   `json:"endpoints,omitempty"`
 }
 

@@ -1,5 +1,5 @@
-// Package signin is the server side of the web console's sign-in. The browser holds the credential and talks to issuers
-// itself. Members sign in through the API, see package members.
+// Package signin is the server side of the web console's sign-in. The browser talks to the server's issuers, and to
+// providers without a preset. Passwords and presets sign in through the API, see package members.
 //
 // Authority: which ways to sign in are offered, and who gets the tokens of a development server.
 //

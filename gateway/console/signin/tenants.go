@@ -67,6 +67,7 @@ func tenantOffer(tenant string, provider *v1.IdentityProvider) *offer {
 		NamesItself:       e.GetSendsIssuer(),
 	})
 	o.Tenant = tenant
+	o.Server = provider.GetPreset() != ""
 	return &o
 }
 
@@ -79,7 +80,7 @@ func serveOffer(w http.ResponseWriter, o *offer) {
 // serveRelay serves the worker that calls a provider, with a policy that allows only that provider.
 func serveRelay(w http.ResponseWriter, o *offer) {
 	var origins []string
-	if o != nil {
+	if o != nil && !o.Server {
 		origins = originsOf(o.Endpoints)
 	}
 

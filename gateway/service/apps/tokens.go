@@ -120,7 +120,7 @@ func (s apps) noteApp(ctx context.Context, claims apptoken.Claims) error {
 	p := &caller.FromContext(ctx).Principal
 	p.Tenant = claims.Tenant
 	p.App = claims.App
-	p.Subject = access.GetMember()
+	p.Subject = caller.SubjectOf(access)
 	if since := access.GetSince(); since != nil {
 		p.TenantSince = since.AsTime()
 	}

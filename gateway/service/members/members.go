@@ -70,7 +70,9 @@ func (s members) add(
 	if err != nil {
 		return nil, err
 	}
-	if record.GetInvitation() != create.GetInvitation().GetDigest() { // a retry, which cannot get the first link
+	if record.GetInvitation() == "" { // also if the tenant requires single sign-on
+		token = ""
+	} else if record.GetInvitation() != create.GetInvitation().GetDigest() { // a retry, which cannot get the first link
 		return nil, tenant.MemberExistsError(record.GetMember().GetEmail())
 	}
 
@@ -139,15 +141,23 @@ func (s members) DeleteMember(ctx context.Context, req *v1.DeleteMemberRequest) 
 	}
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteMember{DeleteMember: req}}
-	done, err := s.ChangeTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.AskTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
 	if err != nil {
 		return nil, service.ExplainUnknownOperation(err)
 	}
-	return done, s.eraseChatHistory(ctx, tenant.NormalizeEmail(strings.TrimPrefix(req.GetName(), tenant.MemberPrefix)))
+
+	subjects := reply.GetRemovedSubjects()
+	if len(subjects) == 0 { // a node of release 0.6.0
+		subjects = []string{tenant.NormalizeEmail(strings.TrimPrefix(req.GetName(), tenant.MemberPrefix))}
+	}
+	for _, subject := range subjects {
+		err = cmp.Or(err, s.eraseChatHistory(ctx, subject))
+	}
+	return &emptypb.Empty{}, err
 }
 
 // eraseChatHistory erases the conversations of a removed member, so that the next holder of the address does not get them.
-func (s members) eraseChatHistory(ctx context.Context, email string) error {
+func (s members) eraseChatHistory(ctx context.Context, subject string) error {
 	if s.cfg.Conversations == nil {
 		return nil
 	}
@@ -156,10 +166,10 @@ func (s members) eraseChatHistory(ctx context.Context, email string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
 	defer cancel()
 	history := chathistory.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
-	if _, err := history.EraseUser(ctx, kb.UserTarget(email)); err != nil {
+	if _, err := history.EraseUser(ctx, kb.UserTarget(subject)); err != nil {
 		s.Log.WarnContext(ctx, "failed to erase the conversations of a removed member", "error", err)
 		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-			"The member was removed, but their conversations could not be erased. Run: granary user erase %s", email)
+			"The member was removed, but their conversations could not be erased. Run: granary user erase %s", subject)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -25,6 +26,10 @@ func (s members) UpdateSignInPolicy(
 	ctx context.Context,
 	req *v1.UpdateSignInPolicyRequest,
 ) (*v1.UpdateSignInPolicyResponse, error) {
+	if req.GetPolicy().GetSso().GetRequired() && !s.Allows(kb.FeatureIdentities) {
+		return nil, kb.UpgradeUnfinished()
+	}
+
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateSignInPolicy{UpdateSignInPolicy: req.GetPolicy()}}
 	reply, err := s.AskTenant(ctx, call, req.GetRequestId())
 	policy, err := rpc.Result(reply.GetSignInPolicy(), service.ExplainUnknownOperation(err))

@@ -1,5 +1,5 @@
 // Package members implements MemberService, with which admins manage a tenant's members, SessionService, with which
-// members sign in, and AccountService, which shows them their sessions.
+// members sign in, AccountService, which shows them their sessions, and ProvisioningService, which is behind SCIM.
 //
 // Authority: it generates the tokens of links and sessions, and checks passwords and codes. The tenant's grain decides
 // who is a member and who needs a code, and sees only digests and hashes.
@@ -62,6 +62,8 @@ func (p Passwords) Check() error {
 // Config is what the services need besides the backend.
 type Config struct {
 	Passwords
+	// Providers is nil if the operator forbids tenants' own identity providers.
+	Providers RelyingParty
 	// Pepper keys tokens and password hashes.
 	Pepper caller.Secret
 	// HasTenant reports whether a tenant exists, without activating its grain.
@@ -85,6 +87,7 @@ func (c Config) checkEnabled() error {
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterMemberServiceHandler(s, members{Backend: backend, cfg: cfg})
 	granaryv1connect.RegisterAccountServiceHandler(s, account{Backend: backend})
+	granaryv1connect.RegisterProvisioningServiceHandler(s, provisioning{Backend: backend})
 	granaryv1connect.RegisterSessionServiceHandler(s, sessions{
 		Backend:   backend,
 		cfg:       cfg,

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/password"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/sessioncookie"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/fair"
@@ -113,7 +114,7 @@ func (s sessions) AcceptInvitation(
 
 // SignOut implements the service.
 func (s sessions) SignOut(ctx context.Context, req *v1.SignOutRequest) (*emptypb.Empty, error) {
-	tenantID, digest, ok := membertoken.Session.Parse(req.GetToken(), s.cfg.Pepper)
+	tenantID, digest, ok := membertoken.Session.Parse(sessioncookie.Take(ctx, req.GetToken()), s.cfg.Pepper)
 	if !ok {
 		return &emptypb.Empty{}, nil
 	}
@@ -126,7 +127,7 @@ func (s sessions) SignOut(ctx context.Context, req *v1.SignOutRequest) (*emptypb
 	}
 
 	noteTenant(ctx, tenantID, reply.GetAccess().GetSince())
-	noteMember(ctx, reply.GetAccess().GetMember())
+	noteMember(ctx, caller.SubjectOf(reply.GetAccess()), caller.CredentialSession)
 	caller.FromContext(ctx).Principal.Session = digest
 
 	_, err = s.AskTenantInternally(ctx, tenantID, &nodev1.TenantCall{
@@ -165,7 +166,7 @@ func (s sessions) checkPassword(ctx context.Context, tenantID, email, secret str
 	}
 
 	s.addresses.refund(remote)
-	noteMember(ctx, candidate.GetEmail())
+	noteMember(ctx, cmp.Or(candidate.GetSubject(), candidate.GetEmail()), caller.CredentialPassword)
 	start := &nodev1.StartSession{Email: candidate.GetEmail(), PasswordHash: candidate.GetPasswordHash()}
 	return &signIn{StartSession: start, member: candidate}, nil
 }
@@ -202,7 +203,7 @@ func (s sessions) checkInvitation(ctx context.Context, token string) (*signIn, e
 		return nil, err
 	}
 
-	noteMember(ctx, candidate.GetEmail())
+	noteMember(ctx, cmp.Or(candidate.GetSubject(), candidate.GetEmail()), caller.CredentialPassword)
 	start := &nodev1.StartSession{Email: candidate.GetEmail(), Invitation: digest}
 	return &signIn{StartSession: start, member: candidate}, nil
 }
@@ -240,8 +241,24 @@ func (s sessions) start(ctx context.Context, proof *signIn, code string) (*v1.Se
 		return nil, err
 	}
 
+	return s.showSession(ctx, token, proof.GetExpireTime()), nil
+}
+
+// showSession hands a new session to the caller.
+func (s sessions) showSession(ctx context.Context, token string, expires *timestamppb.Timestamp) *v1.Session {
+	if s.Allows(kb.FeatureIdentities) { // a node of release 0.6.0 would not read the cookie
+		var replaced string
+		token, replaced = sessioncookie.Issue(ctx, token, expires.AsTime())
+
+		// That may be another tenant's session, so the call is not in this member's name. If it fails, the idle timeout ends it.
+		if tenantID, digest, ok := membertoken.Session.Parse(replaced, s.cfg.Pepper); ok {
+			end := &nodev1.TenantCall_EndSession{EndSession: &nodev1.EndSession{Session: digest}}
+			_, _ = s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: end}, caller.SystemHeader(tenantID))
+		}
+	}
+
 	rpc.NoStore(ctx)
-	return &v1.Session{Token: token, ExpireTime: proof.GetExpireTime()}, nil
+	return &v1.Session{Token: token, ExpireTime: expires}
 }
 
 // chargedToTenant names the call's tenant for the hasher's queue. All tenants that do not exist count as one.
@@ -259,8 +276,8 @@ func noteTenant(ctx context.Context, tenantID string, since *timestamppb.Timesta
 }
 
 // noteMember records whom the request has proved to come from.
-func noteMember(ctx context.Context, email string) {
+func noteMember(ctx context.Context, subject, credential string) {
 	c := caller.FromContext(ctx)
-	c.Principal.Subject = email
-	c.SignedIn = true
+	c.Principal.Subject = subject
+	c.SignedInWith = credential
 }

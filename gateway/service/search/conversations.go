@@ -39,7 +39,12 @@ func (b *base) historyOwner(ctx context.Context) (owner chathistory.Owner, ok bo
 		return owner, false
 	}
 
+	// A member also has what they asked with a token before it was linked to them.
 	spellings := b.spellingsOf(p.Subject)
+	if subjects := p.Person.GetSubjects(); len(subjects) > 1 {
+		spellings = append(spellings, principal.Fold(subjects[1]))
+	}
+
 	owner = chathistory.Owner{User: kb.UserTarget(spellings[0]), Workspace: p.Workspace}
 	if len(spellings) > 1 {
 		owner.Alias = kb.UserTarget(spellings[1])

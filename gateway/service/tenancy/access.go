@@ -58,7 +58,7 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 	}
 	if p.Member != "" {
 		out.Member = tenant.MemberPrefix + p.Member
-		out.PasswordSession = p.Session != ""
+		out.PasswordSession = p.Session != "" && !p.Person.GetSso()
 	}
 	if !p.Expires.IsZero() {
 		out.ExpireTime = timestamppb.New(p.Expires)
@@ -75,13 +75,13 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{
-		CreateKey: &nodev1.CreateKey{
-			Request: req,
-			Id:      k.ID,
-			Mac:     k.MAC(s.cfg.KeyPepper),
-		},
-	}}, rpc.TakeRequestID(&req.RequestId))
+
+	create := &nodev1.CreateKey{Request: req, Id: k.ID, Mac: k.MAC(s.cfg.KeyPepper)}
+	if s.Allows(kb.FeatureIdentities) {
+		create.CreatorEmail = caller.FromContext(ctx).Principal.PendingEmail()
+	}
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: create}}
+	reply, err := s.AskTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
 	if err := rpc.Check(reply.GetKey(), err); err != nil {
 		return nil, err
 	}

@@ -33,35 +33,20 @@ const (
 
 // ExportEndUser implements the service.
 func (s erasures) ExportEndUser(ctx context.Context, req *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error) {
-	var mu sync.Mutex
-	out := &v1.ExportEndUserResponse{}
-	err := s.eachFeedback(ctx, req.GetUser(), func(_ context.Context, id string, found *nodev1.FoundFeedback) error {
-		mu.Lock()
-		defer mu.Unlock()
-		out.Feedback = append(out.Feedback, &v1.EndUserFeedback{
-			KnowledgeBase: rpc.KnowledgeBasesPrefix + id,
-			Feedback:      found.GetFeedback(),
-		})
-		return nil
-	})
+	subjects, err := s.subjectsOf(ctx, req.GetUser())
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(out.Feedback, func(a, b *v1.EndUserFeedback) int {
+
+	out := &v1.ExportEndUserResponse{}
+	for _, subject := range subjects {
+		if err := s.exportSubject(ctx, subject, out); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(out.Feedback, func(a, b *v1.EndUserFeedback) int {
 		return cmp.Compare(a.GetKnowledgeBase(), b.GetKnowledgeBase())
 	})
-
-	for _, user := range principal.Spellings(req.GetUser()) {
-		stored, err := s.readConversations(ctx, user)
-		if err != nil {
-			return nil, err
-		}
-		saved, err := s.exportChatHistory(ctx, user)
-		if err != nil {
-			return nil, err
-		}
-		out.Conversations = slices.Concat(out.Conversations, stored, saved)
-	}
 
 	if out.Member, err = s.findMember(ctx, req.GetUser()); err != nil {
 		return nil, err
@@ -79,31 +64,65 @@ func (s erasures) ExportEndUser(ctx context.Context, req *v1.ExportEndUserReques
 	return out, err
 }
 
+// exportSubject adds the feedback and the conversations that are stored under one subject.
+func (s erasures) exportSubject(ctx context.Context, subject string, out *v1.ExportEndUserResponse) error {
+	for _, user := range principal.Spellings(subject) {
+		stored, err := s.readConversations(ctx, user)
+		if err != nil {
+			return err
+		}
+		saved, err := s.exportChatHistory(ctx, user)
+		if err != nil {
+			return err
+		}
+		out.Conversations = slices.Concat(out.Conversations, stored, saved)
+	}
+
+	var mu sync.Mutex
+	return s.eachFeedback(ctx, subject, func(_ context.Context, id string, found *nodev1.FoundFeedback) error {
+		mu.Lock()
+		defer mu.Unlock()
+		out.Feedback = append(out.Feedback, &v1.EndUserFeedback{
+			KnowledgeBase: rpc.KnowledgeBasesPrefix + id,
+			Feedback:      found.GetFeedback(),
+		})
+		return nil
+	})
+}
+
 // EraseEndUser implements the service. The receipt is issued last, so it proves that every step succeeded.
 func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error) {
-	// A member goes first, so that they can add nothing more.
-	removal, err := s.removeMember(ctx, req.GetUser())
+	subjects, err := s.subjectsOf(ctx, req.GetUser())
 	if err != nil {
 		return nil, err
 	}
 
-	issue := &nodev1.IssueUserReceipt{User: req.GetUser(), RequestTime: timestamppb.Now()}
-	var erased atomic.Int64
-	err = s.eachFeedback(ctx, req.GetUser(), func(ctx context.Context, id string, found *nodev1.FoundFeedback) error {
-		erased.Add(int64(len(found.GetEvents())))
-		return s.eraseFeedback(ctx, id, found)
-	})
+	// A member is stopped first, so that they can add nothing more. One who has other subjects is removed only afterwards,
+	// because a retry could not find those without the member.
+	var removal *nodev1.TenantReply
+	hasOtherSubjects := !slices.Equal(subjects, []string{req.GetUser()})
+	if hasOtherSubjects {
+		err = s.deactivateMember(ctx, req.GetUser())
+	} else {
+		removal, err = s.removeMember(ctx, req.GetUser())
+	}
 	if err != nil {
 		return nil, err
 	}
-	issue.Feedback = erased.Load()
 
-	for _, user := range principal.Spellings(req.GetUser()) {
-		n, err := s.eraseConversations(ctx, user)
-		if err != nil {
+	issue := &nodev1.IssueUserReceipt{User: subjects[0], RequestTime: timestamppb.Now()}
+	if slices.Contains(subjects, req.GetUser()) {
+		issue.User = req.GetUser()
+	}
+	for _, subject := range subjects {
+		if err := s.eraseSubject(ctx, subject, issue); err != nil {
 			return nil, err
 		}
-		issue.Conversations += int64(n)
+	}
+	if hasOtherSubjects {
+		if removal, err = s.removeMember(ctx, req.GetUser()); err != nil {
+			return nil, err
+		}
 	}
 
 	out := &v1.EraseEndUserResponse{Warnings: removal.GetWarnings()}
@@ -117,6 +136,36 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 		rpc.Warn(ctx, out.GetWarnings()...)
 	}
 	return out, nil
+}
+
+// eraseSubject erases what is stored under one subject, and counts it in the user's receipt. Every other id and spelling
+// gets a receipt of its own, because a restore repeats an erasure from the hash in its receipt.
+func (s erasures) eraseSubject(ctx context.Context, subject string, issue *nodev1.IssueUserReceipt) error {
+	var erased atomic.Int64
+	err := s.eachFeedback(ctx, subject, func(ctx context.Context, id string, found *nodev1.FoundFeedback) error {
+		erased.Add(int64(len(found.GetEvents())))
+		return s.eraseFeedback(ctx, id, found)
+	})
+	if err != nil {
+		return err
+	}
+	issue.Feedback += erased.Load()
+
+	for _, user := range principal.Spellings(subject) {
+		n, err := s.eraseConversations(ctx, user)
+		if err != nil {
+			return err
+		}
+		issue.Conversations += int64(n)
+
+		if user != issue.GetUser() {
+			other := &nodev1.IssueUserReceipt{User: user, RequestTime: issue.GetRequestTime()}
+			if _, err := s.askTenantUnkeyed(ctx, receiptCall(other)); err != nil {
+				return awaitUpgrade(err)
+			}
+		}
+	}
+	return nil
 }
 
 // eraseConversations erases the stored and the saved conversations under one spelling of a user id, and counts them.
@@ -140,21 +189,12 @@ func (s erasures) eraseConversations(ctx context.Context, user string) (int, err
 	return len(keys) + saved, err
 }
 
-// issueReceipt returns the receipt for the user id as it was given. An address with capitals gets a second one in lower
-// case, because a restore repeats an erasure from the hash in its receipt.
+func receiptCall(issue *nodev1.IssueUserReceipt) *nodev1.TenantCall {
+	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_IssueUserReceipt{IssueUserReceipt: issue}}
+}
+
 func (s erasures) issueReceipt(ctx context.Context, issue *nodev1.IssueUserReceipt) (*v1.ErasureReceipt, error) {
-	callFor := func(issue *nodev1.IssueUserReceipt) *nodev1.TenantCall {
-		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_IssueUserReceipt{IssueUserReceipt: issue}}
-	}
-
-	if folded := principal.Fold(issue.GetUser()); folded != issue.GetUser() {
-		second := &nodev1.IssueUserReceipt{User: folded, RequestTime: issue.GetRequestTime()}
-		if _, err := s.askTenantUnkeyed(ctx, callFor(second)); err != nil {
-			return nil, awaitUpgrade(err)
-		}
-	}
-
-	reply, err := s.AskTenant(ctx, callFor(issue), "")
+	reply, err := s.AskTenant(ctx, receiptCall(issue), "")
 	if err != nil {
 		return nil, awaitUpgrade(err)
 	}

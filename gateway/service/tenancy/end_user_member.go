@@ -3,12 +3,37 @@ package tenancy
 import (
 	"context"
 
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
+
+// subjectsOf returns the subjects under which the data of an end user is stored. A member can have several.
+func (s erasures) subjectsOf(ctx context.Context, user string) ([]string, error) {
+	reply, err := s.askTenantUnkeyed(ctx, &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: user}},
+	})
+	if subjects := reply.GetAccess().GetPerson().GetSubjects(); len(subjects) > 0 {
+		return subjects, nil
+	}
+	return []string{user}, err // a node of release 0.6.0 knows no others
+}
+
+// deactivateMember deactivates the member that an end user is, if any.
+func (s erasures) deactivateMember(ctx context.Context, user string) error {
+	_, err := s.askAboutMember(ctx, user, &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_UpdateMember{UpdateMember: &v1.UpdateMemberRequest{
+			Name:        tenant.MemberPrefix + user,
+			Deactivated: true,
+			UpdateMask:  &fieldmaskpb.FieldMask{Paths: []string{"deactivated"}},
+		}},
+	})
+	return err
+}
 
 // findMember returns the member that an end user is, or nil.
 func (s erasures) findMember(ctx context.Context, user string) (*v1.Member, error) {

@@ -19,6 +19,8 @@ import (
 type ProviderDiscoverer interface {
 	// Discover validates the settings, contacts the provider, and returns its endpoints for the console.
 	Discover(ctx context.Context, tenant string, provider *v1.IdentityProvider) (*v1.IdentityProviderEndpoints, error)
+	// FinishSignIn redeems the code of a test sign-in.
+	FinishSignIn(ctx context.Context, a auth.Attempt, p *v1.IdentityProvider, callbackURL string) (auth.SignIn, error)
 }
 
 // identityProviders serves granary.v1.IdentityProviderService.
@@ -42,6 +44,7 @@ func (s identityProviders) GetIdentityProvider(
 		RedirectUri:      signin.RedirectURI(server, tenant),
 		TenantAudience:   auth.TenantAudience(tenant),
 		SignInUrl:        signin.TenantURL(server, tenant),
+		ScimUrl:          server + "/scim/v2",
 		Forbidden:        s.cfg.Providers == nil,
 	}, nil
 }
@@ -51,22 +54,9 @@ func (s identityProviders) SetIdentityProvider(
 	ctx context.Context,
 	req *v1.SetIdentityProviderRequest,
 ) (*v1.SetIdentityProviderResponse, error) {
-	if s.cfg.Providers == nil {
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonProviderForbidden,
-			"The operator of this server does not allow tenants to set their own identity provider.").
-			With("setting", "auth.forbid_tenant_providers")
-	}
-	if !s.Allows(kb.FeatureIdentityProviders) {
-		return nil, kb.UpgradeUnfinished()
-	}
-
-	provider := req.GetIdentityProvider()
-	endpoints, err := s.cfg.Providers.Discover(ctx, caller.FromContext(ctx).Principal.Tenant, provider)
-	if err != nil {
+	if err := s.complete(ctx, req.GetIdentityProvider()); err != nil {
 		return nil, err
 	}
-	provider.Endpoints = endpoints
-	provider.UpdateTime = nil
 
 	// The provider has had seconds to answer, in which the caller may have been removed.
 	if err := s.Auth.Reauthorize(ctx); err != nil {
@@ -78,6 +68,55 @@ func (s identityProviders) SetIdentityProvider(
 	reply, err := s.AskTenant(ctx, call, key)
 	stored := reply.GetIdentityProvider()
 	return &v1.SetIdentityProviderResponse{IdentityProvider: stored}, rpc.Check(stored, err)
+}
+
+// complete checks the settings of a request, and fills in the endpoints and the stored client secret.
+func (s identityProviders) complete(ctx context.Context, provider *v1.IdentityProvider) error {
+	if err := s.checkAllowed(); err != nil {
+		return err
+	}
+	isNew := provider.GetPreset() != "" || provider.GetTrustEmail() || len(provider.GetDomains()) > 0
+	if !s.Allows(kb.FeatureIdentityProviders) || isNew && !s.Allows(kb.FeatureIdentities) {
+		return kb.UpgradeUnfinished()
+	}
+
+	if provider.GetHasClientSecret() && provider.GetClientSecret() == "" {
+		if err := s.addStoredSecret(ctx, provider); err != nil {
+			return err
+		}
+	}
+
+	var err error
+	provider.UpdateTime, provider.Endpoints = nil, nil
+	provider.Endpoints, err = s.cfg.Providers.Discover(ctx, caller.FromContext(ctx).Principal.Tenant, provider)
+	return err
+}
+
+func (s identityProviders) checkAllowed() error {
+	if s.cfg.Providers == nil {
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonProviderForbidden,
+			"The operator of this server does not allow tenants to set their own identity provider.").
+			With("setting", "auth.forbid_tenant_providers")
+	}
+	return nil
+}
+
+// addStoredSecret keeps the secret only for the same client. Otherwise an admin could have it sent to a server of theirs.
+func (s identityProviders) addStoredSecret(ctx context.Context, provider *v1.IdentityProvider) error {
+	reply, err := s.AskTenantInternally(ctx, caller.FromContext(ctx).Principal.Tenant, &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{IdentityProvider: true}},
+	})
+	if err != nil {
+		return err
+	}
+
+	stored := reply.GetAccess().GetIdentityProvider()
+	if stored.GetIssuer() != provider.GetIssuer() || stored.GetClientId() != provider.GetClientId() {
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonProviderInvalid,
+			"The stored client secret belongs to another issuer or client id. Enter the secret of the new one.")
+	}
+	provider.ClientSecret = stored.GetClientSecret()
+	return nil
 }
 
 // DeleteIdentityProvider implements the service.

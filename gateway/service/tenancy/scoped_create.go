@@ -66,6 +66,7 @@ func (s access) CreateScopedToken(
 		claims.ParentRoles = parent.Roles
 		claims.ParentWorkspace = parent.Workspace
 		claims.ParentEmail = parent.Member
+		claims.ParentMemberId = parent.Person.GetMemberId()
 		claims.ParentProviderVersion = parent.ProviderVersion
 	}
 	token, err := scopedtoken.Sign(claims, s.cfg.KeyPepper)

@@ -65,7 +65,7 @@ const (
 type Owner struct {
 	// User is the target of the user's erasure receipt (kb.UserTarget): the replay of an erasure knows no more.
 	User string
-	// Alias is the target for another spelling of the user's address, if any. Its turns are part of the history.
+	// Alias is the target for another id or spelling of the user, if any. Its turns are part of the history.
 	Alias string
 	// Workspace is set for a credential that is confined to one. It must not see what the user asked elsewhere.
 	Workspace string

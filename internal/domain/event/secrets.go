@@ -13,6 +13,18 @@ func HasSecret(typ string, data []byte) bool {
 		return true
 	case (*tenant.SecondFactorSet)(nil).Type(), (*tenant.CodeUsed)(nil).Type():
 		return true
+	case (*tenant.SCIMResourceSet)(nil).Type(): // a profile must not be readable after its member's erasure
+		return true
+	case (*tenant.IdentityConfirmed)(nil).Type():
+		return true
+	case (*tenant.IdentityRecorded)(nil).Type():
+		decoded, err := Decode(typ, data)
+		recorded, ok := decoded.(*tenant.IdentityRecorded)
+		return err != nil || !ok || recorded.Identity.Confirmation != nil
+	case (*tenant.IdentityProviderSet)(nil).Type():
+		decoded, err := Decode(typ, data)
+		set, ok := decoded.(*tenant.IdentityProviderSet)
+		return err != nil || !ok || set.Provider.ClientSecret != ""
 	case (*tenant.MemberAdded)(nil).Type(): // a restore adds members with their passwords
 		decoded, err := Decode(typ, data)
 		added, ok := decoded.(*tenant.MemberAdded)

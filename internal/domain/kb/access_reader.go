@@ -12,8 +12,8 @@ import (
 // without a rule, and those that are open to everyone. Values are immutable.
 type Reader struct {
 	Principals []string // sorted, without duplicates
-	// DeniedAs has further groups, which count only in deny lists: they list the reader in a spelling that grants
-	// nothing. It is sorted.
+	// DeniedAs has further principals, which count only in deny lists: an unverified or former address, or a group that
+	// the reader may still be in. It is sorted.
 	DeniedAs []string
 	Digest   []byte // identifies Principals and DeniedAs in cache keys
 	// GroupsIncomplete means that the reader may be in groups that are not listed. It then matches

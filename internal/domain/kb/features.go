@@ -66,6 +66,7 @@ const (
 	FeatureConversationEdits
 	FeatureTableDeclarations
 	FeatureWarningsFilter
+	FeatureIdentities
 
 	FeatureLiveRestore
 
@@ -143,6 +144,11 @@ var features = [featureCount]struct {
 	FeatureConversationEdits: {FormatSeventh, "renaming conversations, and replacing their turns"},
 	FeatureTableDeclarations: {FormatSeventh, "declarations of tables"},
 	FeatureWarningsFilter:    {FormatSeventh, "selecting the documents that have warnings"},
+
+	FeatureIdentities: {
+		FormatSeventh,
+		"presets of single sign-on, requiring it, SCIM, and linking members to accounts",
+	},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -29,6 +29,9 @@ type APIKey struct {
 	CreatedBy   string    `json:"created_by"`
 	Expires     time.Time `json:"expires,omitzero"` // zero: never
 
+	// CreatorEmail is the address of a creator who was no member, and may become one.
+	CreatorEmail string `json:"creator_email,omitempty"`
+
 	CallsPerMinute     int32 `json:"calls_per_minute,omitempty"`     // 0: only the tenant's limit applies
 	CreateScopedTokens bool  `json:"create_scoped_tokens,omitempty"` // allowed without the admin role
 

@@ -14,7 +14,7 @@ func TestAccountsAreLinkedOnProofOrByAnAdmin_K7(t *testing.T) {
 	tm.apply(tm.tenant.Register(KBEntry{ID: "k", UID: "u"}), nil)
 	tm.invite(root, adaEmail, RoleViewer)
 	tm.invite(root, bob, RoleViewer)
-	tm.apply(tm.tenant.AddMember(root, Member{Email: "outsider@example.com"}, nil, nil))
+	tm.apply(tm.tenant.Members().AddMember(root, Member{Email: "outsider@example.com"}, nil, nil))
 
 	report := func(proven map[string]string) {
 		names := map[string]string{"site/1": "Ada", "site/2": "Bob"}
@@ -42,10 +42,10 @@ func TestAccountsAreLinkedOnProofOrByAnAdmin_K7(t *testing.T) {
 	tm.apply(tm.tenant.LinkAccount(root, "site/2", "Bob@example.com"))
 	report(map[string]string{"site/1": adaEmail, "site/2": adaEmail})
 	member, _ := tm.tenant.Members().Find(bob)
-	tm.apply(tm.tenant.SetMemberGroups(root, member, nil))
+	tm.apply(tm.tenant.Members().SetMemberGroups(root, member, nil))
 	expect("after an admin's decisions", "[{site/1 Ada } {site/2 Bob bob}] []")
 
-	tm.apply(tm.tenant.RemoveMember(member), nil)
+	tm.apply(tm.tenant.Members().RemoveMember(member), nil)
 	expect("without the member", "[{site/1 Ada } {site/2 Bob }] [ada]")
 	if _, err := tm.tenant.LinkAccount(root, "site/typo", adaEmail); err == nil {
 		t.Error("an unknown account was linked")

@@ -43,7 +43,9 @@ type App struct {
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"` // at the latest
 
-	// Claims is nil if the member had signed in with a password.
+	// SSO means that a session of single sign-on connected the app. It lasts while the provider confirms the member.
+	SSO bool `json:"sso,omitempty"`
+	// Claims is nil if the member had a session.
 	Claims *TokenClaims `json:"claims,omitempty"`
 
 	// Generation is that of the current refresh token. It is 0 until the authorization code is used.
@@ -137,7 +139,7 @@ func MemberRequiredError() error {
 
 // FindApp looks up an app, which may have reached a time limit.
 func (ms *Members) FindApp(id string) (Member, App, bool) {
-	m, _ := ms.Find(ms.byDigest[id])
+	m, _ := ms.Find(ms.index[id])
 	at := slices.IndexFunc(m.Apps, func(a App) bool { return a.ID == id })
 	if at < 0 {
 		return Member{}, App{}, false
@@ -150,13 +152,17 @@ func (ms *Members) FindApp(id string) (Member, App, bool) {
 func (ms *Members) ConnectApp(email, session string, a App) ([]kb.Event, error) {
 	m, found := ms.Find(email)
 	if a.Claims == nil {
-		holder, _, _ := ms.FindSession(session)
+		holder, s, _ := ms.FindSession(session)
 		found = found && holder.ID == m.ID
+		a.SSO = s.SSO
 	}
-	if !found {
+	if !found || m.Deactivated {
 		return nil, MemberRequiredError()
 	}
 
+	if c := m.confirmation(); a.SSO && c.RefreshToken == "" {
+		a.Expires = c.Expires
+	}
 	if limit := a.Created.Add(AppLifetime); a.Expires.IsZero() || a.Expires.After(limit) {
 		a.Expires = limit
 	}

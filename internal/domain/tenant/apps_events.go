@@ -86,7 +86,7 @@ func (a *App) applyRotation(e *AppTokenRotated) {
 	a.Replaced = replaced[max(0, len(replaced)-maxReplacedTokens):]
 }
 
-// repeatAppRevocation is [Tenant.RepeatMemberRevocation] for the events of apps.
+// repeatAppRevocation is [Members.RepeatMemberRevocation] for the events of apps.
 func (ms *Members) repeatAppRevocation(lost kb.Event) []kb.Event {
 	switch e := lost.(type) {
 	case *AppDisconnected:

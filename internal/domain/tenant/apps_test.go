@@ -191,7 +191,7 @@ func TestARestoreRevivesNoAppAndNoReplacedToken_M8(t *testing.T) {
 		t.Errorf("a backup from before the upgrade: %v", err)
 	}
 	for _, e := range missed {
-		restored.apply(restored.tenant.RepeatMemberRevocation(e), nil)
+		restored.apply(restored.tenant.Members().RepeatMemberRevocation(e), nil)
 	}
 	if _, b, _ := restored.tenant.Members().FindApp(
 		"b",

@@ -143,5 +143,8 @@ func Events() []kb.Event {
 		&GroupChanged{}, &GroupDeleted{}, &KeyUpdated{},
 		&MemberAdded{}, &MemberRemoved{}, &CredentialsSet{}, &SessionStarted{}, &SessionRenewed{}, &SessionEnded{},
 		&SecondFactorSet{}, &CodeUsed{}, &CodeRejected{}, &SignInPolicySet{}, &AccountEventRecorded{},
+		&MemberAddressChanged{}, &MemberDeactivationSet{},
+		&IdentityRecorded{}, &IdentityConfirmed{}, &IdentityRevoked{}, &IdentitiesUnlinked{}, &SSOPolicySet{},
+		&SCIMResourceSet{}, &SCIMResourceDeleted{},
 	}
 }

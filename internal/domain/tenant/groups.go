@@ -190,10 +190,10 @@ func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more 
 	return page, more, nil
 }
 
-// HasGroups reports whether [Tenant.Expand] can add anything to a caller.
+// HasGroups reports whether [SSO.Expand] can add anything to a caller.
 func (t *Tenant) HasGroups() bool {
 	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: kb.GroupPrefix}, compareBindings)
-	return t.groups.memberships > 0 ||
+	return t.groups.memberships > 0 || len(t.members.list) > 0 ||
 		from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, kb.GroupPrefix)
 }
 

@@ -28,6 +28,13 @@ type IdentityProvider struct {
 	EmailClaim   string            `json:"email_claim,omitempty"`
 	Roles        map[string]string `json:"roles,omitempty"`
 
+	// With a Preset, the server performs the sign-in.
+	Preset       string   `json:"preset,omitempty"`
+	ClientSecret Secret   `json:"client_secret,omitempty"`
+	DefaultRole  Role     `json:"default_role,omitempty"`
+	TrustEmail   bool     `json:"trust_email,omitempty"`
+	Domains      []string `json:"domains,omitempty"`
+
 	Endpoints *ProviderEndpoints `json:"endpoints,omitempty"` // nil without a ClientID
 
 	// Updated is also the version of the settings. What was authenticated under another version has ended.
@@ -42,6 +49,8 @@ type ProviderEndpoints struct {
 	EndSession        string   `json:"end_session,omitempty"`
 	IDTokenAlgorithms []string `json:"id_token_algorithms,omitempty"`
 	SendsIssuer       bool     `json:"sends_issuer,omitempty"`
+	Userinfo          string   `json:"userinfo,omitempty"`
+	DefaultScopes     []string `json:"default_scopes,omitempty"`
 }
 
 // hasSettingsOf reports whether other, which may be nil, differs from p at most in its version.
@@ -72,61 +81,80 @@ func (*IdentityProviderSet) Type() string { return "tenant.identity_provider_set
 func (*IdentityProviderRemoved) Type() string { return "tenant.identity_provider_removed" }
 
 // IdentityProvider returns the tenant's identity provider, or nil if it has none. The caller must not change it.
-func (t *Tenant) IdentityProvider() *IdentityProvider { return t.provider }
+func (s *SSO) IdentityProvider() *IdentityProvider { return s.provider }
 
 // SetIdentityProvider decides to trust a provider. It returns no events if the settings stay the same, so that a script
 // that applies them again ends no stream or scoped token.
-func (t *Tenant) SetIdentityProvider(p IdentityProvider, now time.Time) []kb.Event {
-	if p.hasSettingsOf(t.provider) {
+func (s *SSO) SetIdentityProvider(p IdentityProvider, now time.Time) []kb.Event {
+	if p.hasSettingsOf(s.provider) {
 		return nil
 	}
 
-	p.Updated = t.nextProviderVersion(now)
+	p.Updated = s.nextProviderVersion(now)
 	return []kb.Event{&IdentityProviderSet{Provider: p}}
 }
 
 // DeleteIdentityProvider decides to remove the provider. It returns no events if there is none.
-func (t *Tenant) DeleteIdentityProvider(now time.Time) []kb.Event {
-	if t.provider == nil {
+func (s *SSO) DeleteIdentityProvider(now time.Time) []kb.Event {
+	if s.provider == nil {
 		return nil
 	}
-	return []kb.Event{&IdentityProviderRemoved{At: t.nextProviderVersion(now)}}
+	return []kb.Event{&IdentityProviderRemoved{At: s.nextProviderVersion(now)}}
 }
 
 // nextProviderVersion returns a time after the provider's last change, even if this node's clock is behind.
-func (t *Tenant) nextProviderVersion(now time.Time) time.Time {
-	if t.provider != nil && !now.After(t.provider.Updated) {
-		return t.provider.Updated.Add(time.Microsecond)
+func (s *SSO) nextProviderVersion(now time.Time) time.Time {
+	if s.provider != nil && !now.After(s.provider.Updated) {
+		return s.provider.Updated.Add(time.Microsecond)
 	}
 	return now
 }
 
-func (t *Tenant) applyIdentityProvider(e kb.Event) bool {
+func (s *SSO) applyIdentityProvider(e kb.Event) bool {
+	before := s.provider
 	switch e := e.(type) {
 	case *IdentityProviderSet:
-		t.provider = new(e.Provider)
+		s.provider = new(e.Provider)
 	case *IdentityProviderRemoved:
-		t.provider = nil
+		s.provider = nil
 	default:
 		return false
 	}
 
-	t.dropAppsOfFormerProviders()
+	s.dropAppsOfFormerProviders()
+
+	// New settings apply to a session through a recheck. A refresh token must never reach another provider.
+	keepsClient := before.hasClientOf(s.provider)
+	for _, m := range s.owner.members.list {
+		if c := m.confirmation(); !c.Time.IsZero() && (!keepsClient || c.RefreshToken == "") {
+			s.owner.members.change(m.Email, (*Member).endSSOAccess)
+		}
+	}
 	return true
+}
+
+// hasClientOf reports whether the refresh tokens of p can be used under other settings. Both may be nil.
+func (p *IdentityProvider) hasClientOf(other *IdentityProvider) bool {
+	return p != nil && other != nil && other.Preset != "" && p.Issuer == other.Issuer && p.ClientID == other.ClientID
+}
+
+// isCurrentVersion reports whether the provider's settings have this version.
+func (s *SSO) isCurrentVersion(version int64) bool {
+	return s.provider != nil && s.provider.Updated.UnixNano() == version
 }
 
 // IsFromFormerProvider reports whether an app was connected with a token of an identity provider that the tenant has
 // since changed or removed.
-func (t *Tenant) IsFromFormerProvider(a App) bool {
+func (s *SSO) IsFromFormerProvider(a App) bool {
 	if a.Claims == nil || a.Claims.ProviderVersion == 0 {
 		return false
 	}
-	return t.provider == nil || t.provider.Updated.UnixNano() != a.Claims.ProviderVersion
+	return !s.isCurrentVersion(a.Claims.ProviderVersion)
 }
 
 // CountAppsOfProvider returns how many connected apps would end with a change of the identity provider.
-func (t *Tenant) CountAppsOfProvider(now time.Time) (n int) {
-	for _, m := range t.members.list {
+func (s *SSO) CountAppsOfProvider(now time.Time) (n int) {
+	for _, m := range s.owner.members.list {
 		for _, a := range m.Apps {
 			if a.Claims != nil && a.Claims.ProviderVersion != 0 && a.IsConnected(now) {
 				n++
@@ -136,11 +164,11 @@ func (t *Tenant) CountAppsOfProvider(now time.Time) (n int) {
 	return n
 }
 
-func (t *Tenant) dropAppsOfFormerProviders() {
-	for _, member := range t.members.list {
-		if slices.ContainsFunc(member.Apps, t.IsFromFormerProvider) {
-			t.members.change(member.Email, func(m *Member) {
-				m.Apps = slices.DeleteFunc(slices.Clone(m.Apps), t.IsFromFormerProvider)
+func (s *SSO) dropAppsOfFormerProviders() {
+	for _, member := range s.owner.members.list {
+		if slices.ContainsFunc(member.Apps, s.IsFromFormerProvider) {
+			s.owner.members.change(member.Email, func(m *Member) {
+				m.Apps = slices.DeleteFunc(slices.Clone(m.Apps), s.IsFromFormerProvider)
 			})
 		}
 	}
@@ -148,7 +176,7 @@ func (t *Tenant) dropAppsOfFormerProviders() {
 
 // missedProviderChange returns the last of the missed events that replaced or removed the provider that t still has.
 // Without it, a restored tenant would accept tokens that it has stopped trusting.
-func (t *Tenant) missedProviderChange(missed []kb.Event) []kb.Event {
+func (s *SSO) missedProviderChange(missed []kb.Event) []kb.Event {
 	var last kb.Event
 	var changed time.Time
 	for _, event := range missed {
@@ -162,7 +190,7 @@ func (t *Tenant) missedProviderChange(missed []kb.Event) []kb.Event {
 		}
 	}
 
-	if t.provider == nil || !t.provider.Updated.Before(changed) {
+	if s.provider == nil || !s.provider.Updated.Before(changed) {
 		return nil
 	}
 	return []kb.Event{last}

@@ -22,11 +22,11 @@ func providerSetAt(issuer string, second int64) *IdentityProviderSet {
 func TestM8_OnlyOtherSettingsAreANewVersionOfTheProvider(t *testing.T) {
 	tenant := tenantAfter(t, providerSetAt("a", 5))
 
-	if events := tenant.SetIdentityProvider(providerSetAt("a", 0).Provider, time.Unix(9, 0)); len(events) > 0 {
+	if events := tenant.SSO().SetIdentityProvider(providerSetAt("a", 0).Provider, time.Unix(9, 0)); len(events) > 0 {
 		t.Errorf("the same settings: %v", events)
 	}
 
-	events := tenant.SetIdentityProvider(providerSetAt("b", 0).Provider, time.Unix(5, 0))
+	events := tenant.SSO().SetIdentityProvider(providerSetAt("b", 0).Provider, time.Unix(5, 0))
 	if got := events[0].(*IdentityProviderSet).Provider.Updated; !got.After(time.Unix(5, 0)) {
 		t.Errorf("with a clock that stands still, the version is %v", got)
 	}
@@ -47,7 +47,7 @@ func TestM8_SnapshotsAndRestoresHaveTheProvider(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := tenantAfter(t, events...).IdentityProvider(); !reflect.DeepEqual(got, &set.Provider) {
+	if got := tenantAfter(t, events...).SSO().IdentityProvider(); !reflect.DeepEqual(got, &set.Provider) {
 		t.Errorf("restored %+v", got)
 	}
 }

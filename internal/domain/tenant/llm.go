@@ -12,7 +12,7 @@ type LLM struct {
 	Provider        string    `json:"provider"`
 	URL             string    `json:"url"` // never empty, so that a changed default cannot redirect the key
 	Model           string    `json:"model"`
-	Key             LLMKey    `json:"key,omitempty"`
+	Key             Secret    `json:"key,omitempty"`
 	MaxTokens       int       `json:"max_tokens,omitempty"`
 	MaxPromptBytes  int       `json:"max_prompt_bytes,omitempty"`
 	MaxImages       int       `json:"max_images,omitempty"`
@@ -22,12 +22,6 @@ type LLM struct {
 
 // isSame reports whether other, which may be nil, results from the same change as l.
 func (l *LLM) isSame(other *LLM) bool { return other != nil && l.Updated.Equal(other.Updated) }
-
-// LLMKey is the API key of an LLM's provider. The store seals it, like all of the journal.
-type LLMKey string
-
-// String keeps the key out of logs and errors.
-func (LLMKey) String() string { return "[redacted]" }
 
 // Events of a tenant's LLM.
 type (
@@ -55,7 +49,7 @@ func (t *Tenant) LLM() *LLM { return t.llm }
 func (t *Tenant) WithLLMKey(llm LLM, key *string) (LLM, error) {
 	switch {
 	case key != nil:
-		llm.Key = LLMKey(*key)
+		llm.Key = Secret(*key)
 	case t.llm == nil || t.llm.Key == "":
 		llm.Key = ""
 	case t.llm.URL == llm.URL:

@@ -12,7 +12,7 @@ import (
 
 // llmSetAt connects an LLM whose key is named after its URL.
 func llmSetAt(url string, second int64) *LLMSet {
-	return &LLMSet{LLM: LLM{URL: url, Key: LLMKey("key of " + url), Updated: time.Unix(second, 0).UTC()}}
+	return &LLMSet{LLM: LLM{URL: url, Key: Secret("key of " + url), Updated: time.Unix(second, 0).UTC()}}
 }
 
 func tenantAfter(t *testing.T, events ...kb.Event) *Tenant {

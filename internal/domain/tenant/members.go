@@ -26,6 +26,18 @@ type Member struct {
 	Created   time.Time `json:"created"`
 	CreatedBy string    `json:"created_by"`
 
+	// FixedSubject is the member's [Member.Subject] if that is not their address.
+	FixedSubject string `json:"subject,omitempty"`
+	// TokenSubjects are the subjects of the member's accounts, under which they may have stored data before the link.
+	TokenSubjects []string  `json:"token_subjects,omitempty"`
+	FormerEmails  []string  `json:"former_emails,omitempty"` // oldest first
+	EmailSet      time.Time `json:"email_set,omitzero"`      // when the address last changed
+
+	Identities []Identity `json:"identities,omitempty"` // at most one for each provider
+
+	Deactivated     bool      `json:"deactivated,omitempty"`
+	DeactivationSet time.Time `json:"deactivation_set,omitzero"` // when Deactivated last changed
+
 	Apps []App `json:"apps,omitempty"` // oldest first
 
 	PasswordHash   string      `json:"password_hash,omitempty"`
@@ -54,7 +66,8 @@ type Session struct {
 	Digest      string        `json:"digest"` // of the session's token
 	Expires     time.Time     `json:"expires"`
 	IdleTimeout time.Duration `json:"idle_timeout"`
-	LastUsed    time.Time     `json:"last_used"` // see [Session.NeedsRenewal]
+	LastUsed    time.Time     `json:"last_used"`     // see [Session.NeedsRenewal]
+	SSO         bool          `json:"sso,omitempty"` // it began with single sign-on
 
 	// These let a member recognize the session. Those of release 0.5 lack them.
 	Created time.Time `json:"created,omitzero"`
@@ -93,11 +106,14 @@ func NormalizeEmail(text string) string {
 	return strings.ToLower(text)
 }
 
-// Members is the part of a tenant that has its members, with their passwords, links and sessions. The zero value
-// is empty.
+// Members is the part of a tenant that has its members, with their passwords, links and sessions.
 type Members struct {
-	list     []Member          // by address
-	byDigest map[string]string // the address of the member who has a link, a session or an app
+	owner *Tenant
+
+	list  []Member          // by address
+	index map[string]string // the address of the member who has one of [Member.indexKeys]
+
+	providerMemberships int // the groups of all identities
 
 	requireSecondFactor bool
 }
@@ -128,11 +144,12 @@ func (ms *Members) Named(name string) (Member, error) {
 
 // SearchMembers returns up to limit members whose address sorts after the given one, and whether more follow. Each
 // word of the query must occur in a member's address or in one of their groups, in any case.
-func (t *Tenant) SearchMembers(query, after string, limit int) (page []Member, more bool) {
-	matching := t.members.list
+func (ms *Members) SearchMembers(query, after string, limit int) (page []Member, more bool) {
+	matching := ms.list
 	if words := strings.Fields(strings.ToLower(query)); len(words) > 0 {
 		matching = slices.DeleteFunc(slices.Clone(matching), func(m Member) bool {
-			text := strings.ToLower(m.Email + " " + strings.Join(t.GroupsOfMember(m.Email), " "))
+			groups := append(ms.GroupsOfMember(m.Email), ms.owner.scim.GroupsOf(m)...)
+			text := strings.ToLower(m.Email + " " + strings.Join(groups, " "))
 			return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 		})
 	}
@@ -141,7 +158,7 @@ func (t *Tenant) SearchMembers(query, after string, limit int) (page []Member, m
 
 // FindSession looks up a session, which may have reached a time limit.
 func (ms *Members) FindSession(digest string) (Member, Session, bool) {
-	m, _ := ms.Find(ms.byDigest[digest])
+	m, _ := ms.Find(ms.index[digest])
 	at := slices.IndexFunc(m.Sessions, func(s Session) bool { return s.Digest == digest })
 	if at < 0 {
 		return Member{}, Session{}, false
@@ -151,14 +168,15 @@ func (ms *Members) FindSession(digest string) (Member, Session, bool) {
 
 // put inserts or replaces a member.
 func (ms *Members) put(m Member) {
-	if ms.byDigest == nil {
-		ms.byDigest = make(map[string]string)
+	if ms.index == nil {
+		ms.index = make(map[string]string)
 	}
 
 	ms.unindex(m.Email)
 	ms.list = put(ms.list, m, memberEmail)
-	for _, digest := range m.digests() {
-		ms.byDigest[digest] = m.Email
+	ms.providerMemberships += m.countProviderGroups()
+	for _, key := range m.indexKeys() {
+		ms.index[key] = m.Email
 	}
 }
 
@@ -168,14 +186,30 @@ func (ms *Members) remove(email string) {
 }
 
 func (ms *Members) unindex(email string) {
-	m, _ := ms.Find(email)
-	for _, digest := range m.digests() {
-		delete(ms.byDigest, digest)
+	m, found := ms.Find(email)
+	if !found {
+		return
+	}
+
+	ms.providerMemberships -= m.countProviderGroups()
+	for _, key := range m.indexKeys() {
+		delete(ms.index, key)
 	}
 }
 
-// digests lists the digests of the member's link and sessions, and the ids of their apps.
-func (m Member) digests() (all []string) {
+// indexKeys lists what identifies the member besides their address: their id, subjects and accounts, the digests of their
+// link and sessions, and the ids of their apps.
+func (m Member) indexKeys() []string {
+	all := []string{idKey(m.ID), subjectKey(m.Subject())}
+	for _, subject := range m.TokenSubjects {
+		all = append(all, subjectKey(subject))
+	}
+	for _, i := range m.Identities {
+		if i.isLinked() {
+			all = append(all, i.key())
+		}
+	}
+
 	if m.Invitation != nil {
 		all = append(all, m.Invitation.Digest)
 	}

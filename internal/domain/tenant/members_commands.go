@@ -29,32 +29,36 @@ func (a Admin) check() error {
 }
 
 // AddMember decides a new member. The roles and groups add to those that the address already has.
-func (t *Tenant) AddMember(by Admin, m Member, grants []Grant, groups []string) ([]kb.Event, error) {
+func (ms *Members) AddMember(by Admin, m Member, grants []Grant, groups []string) ([]kb.Event, error) {
 	if err := by.check(); err != nil {
 		return nil, err
 	}
 	if m.Email = NormalizeEmail(m.Email); m.Email == "" {
 		return nil, apierror.InvalidField("email", "must be an email address in ASCII")
 	}
-	if _, exists := t.members.Find(m.Email); exists {
+	if _, exists := ms.Find(m.Email); exists {
 		return nil, MemberExistsError(m.Email)
 	}
-	if len(t.members.list) >= maxMembers {
+	if len(ms.list) >= maxMembers {
 		return nil, tooMany("members", maxMembers)
 	}
 
-	bound, err := t.bindAll(by, m.Email, grants)
+	bound, err := ms.bindAll(by, m.Email, grants)
 	if err != nil {
 		return nil, err
 	}
-	joined, err := t.joinGroups(m.Email, groups)
+	joined, err := ms.joinGroups(m.Email, groups)
 	if err != nil {
 		return nil, err
 	}
 
 	m.CreatedBy = by.Subject
+	m.FixedSubject = ms.newSubject(m.Email)
+	if !ms.owner.sso.AllowsPassword(m) {
+		m.Invitation = nil
+	}
 	if m.Invitation != nil {
-		m.Invitation = t.sponsor(by, *m.Invitation, m.Created)
+		m.Invitation = ms.sponsor(by, *m.Invitation, m.Created)
 	}
 	return slices.Concat([]kb.Event{&MemberAdded{Member: m}}, bound, joined), nil
 }
@@ -66,24 +70,24 @@ func MemberExistsError(email string) error {
 }
 
 // SetMemberGrants decides to replace a member's role bindings.
-func (t *Tenant) SetMemberGrants(by Admin, m Member, grants []Grant) ([]kb.Event, error) {
+func (ms *Members) SetMemberGrants(by Admin, m Member, grants []Grant) ([]kb.Event, error) {
 	if err := by.check(); err != nil {
 		return nil, err
 	}
 
-	bound, err := t.bindAll(by, m.Email, grants)
+	bound, err := ms.bindAll(by, m.Email, grants)
 	if err != nil {
 		return nil, err
 	}
-	return append(t.unbindExcept(m.Email, grants), bound...), nil
+	return append(ms.unbindExcept(m.Email, grants), bound...), nil
 }
 
 // SetMemberRole decides to lower a member's roles to that of a grant, each within its scope. A role above all that the
 // member has applies to the whole tenant.
-func (t *Tenant) SetMemberRole(by Admin, m Member, to Grant) ([]kb.Event, error) {
-	grants := t.GrantsOf(m.Email)
+func (ms *Members) SetMemberRole(by Admin, m Member, to Grant) ([]kb.Event, error) {
+	grants := ms.owner.GrantsOf(m.Email)
 	if !slices.ContainsFunc(grants, func(g Grant) bool { return g.Role.Covers(to.Role) }) {
-		return t.SetMemberGrants(by, m, []Grant{to})
+		return ms.SetMemberGrants(by, m, []Grant{to})
 	}
 
 	for i, g := range grants {
@@ -92,12 +96,12 @@ func (t *Tenant) SetMemberRole(by Admin, m Member, to Grant) ([]kb.Event, error)
 		}
 		grants[i].AllDocuments = to.AllDocuments
 	}
-	return t.SetMemberGrants(by, m, grants)
+	return ms.SetMemberGrants(by, m, grants)
 }
 
 // SetMemberRoleInScopes decides to give a member the role of a grant in each scope in which they have one.
-func (t *Tenant) SetMemberRoleInScopes(by Admin, m Member, to Grant) ([]kb.Event, error) {
-	grants := t.GrantsOf(m.Email)
+func (ms *Members) SetMemberRoleInScopes(by Admin, m Member, to Grant) ([]kb.Event, error) {
+	grants := ms.owner.GrantsOf(m.Email)
 	if len(grants) == 0 {
 		return nil, apierror.InvalidField("role", "needs a scope, because the member has no role of their own")
 	}
@@ -105,49 +109,63 @@ func (t *Tenant) SetMemberRoleInScopes(by Admin, m Member, to Grant) ([]kb.Event
 	for i := range grants {
 		grants[i].Role, grants[i].AllDocuments = to.Role, to.AllDocuments
 	}
-	return t.SetMemberGrants(by, m, grants)
+	return ms.SetMemberGrants(by, m, grants)
 }
 
-// SetMemberGroups decides to replace the groups of [Tenant.GroupsOfMember].
-func (t *Tenant) SetMemberGroups(by Admin, m Member, groups []string) ([]kb.Event, error) {
+// SetMemberGroups decides to replace the groups of [Members.GroupsOfMember].
+func (ms *Members) SetMemberGroups(by Admin, m Member, groups []string) ([]kb.Event, error) {
 	if err := by.check(); err != nil {
 		return nil, err
 	}
 
-	joined, err := t.joinGroups(m.Email, groups)
+	joined, err := ms.joinGroups(m.Email, groups)
 	if err != nil {
 		return nil, err
 	}
-	return append(t.leaveGroupsExcept(m.Email, groups), joined...), nil
+	return append(ms.leaveGroupsExcept(m.Email, groups), joined...), nil
 }
 
 // ResetPassword decides to replace a member's password, sessions and link with a new link. Their second factor stays.
-func (t *Tenant) ResetPassword(by Admin, m Member, link Invitation, now time.Time) ([]kb.Event, error) {
+func (ms *Members) ResetPassword(by Admin, m Member, link Invitation, now time.Time) ([]kb.Event, error) {
 	if err := by.check(); err != nil {
 		return nil, err
 	}
 
-	invitation := t.sponsor(by, link, now)
+	if !ms.owner.sso.AllowsPassword(m) {
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSORequired,
+			"This tenant requires single sign-on, so a link would not work. Exempt the member first.")
+	}
+
+	invitation := ms.sponsor(by, link, now)
 	return []kb.Event{&CredentialsSet{Email: m.Email, ID: m.ID, Time: now, Invitation: invitation}}, nil
 }
 
 // RemoveMember decides to remove a member. Their roles and groups go too, because a token of single sign-on or a later
 // member with the same address would otherwise get them.
-func (t *Tenant) RemoveMember(m Member) []kb.Event {
+func (ms *Members) RemoveMember(m Member) []kb.Event {
+	removed := &MemberRemoved{Email: m.Email, ID: m.ID}
+	if subjects := ms.SubjectsOf(m.Email); !slices.Equal(subjects, []string{m.Email}) {
+		removed.Subjects = subjects
+	}
+
 	return slices.Concat(
-		[]kb.Event{&MemberRemoved{Email: m.Email, ID: m.ID}},
-		t.unbindExcept(m.Email, nil),
-		t.leaveAllGroups(m.Email),
-		t.dropAccountLinks(m.Email),
+		[]kb.Event{removed},
+		ms.unbindExcept(m.Email, nil),
+		ms.leaveAllGroups(m.Email),
+		ms.owner.scim.leaveGroups(m),
+		ms.owner.dropAccountLinks(m.Email),
 	)
 }
 
 // KeysOfMember returns the API keys whose secret a member may know: those that they created, directly or with another of
 // these keys.
-func (t *Tenant) KeysOfMember(email string) (keys []APIKey) {
-	for creators := []string{email}; len(creators) > 0; creators = creators[1:] {
-		for _, k := range t.keys {
-			if k.Public == nil && principal.SameUser(k.CreatedBy, creators[0]) {
+func (ms *Members) KeysOfMember(email string) (keys []APIKey) {
+	listed := make(map[string]bool)
+	for creators := ms.SubjectsOf(email); len(creators) > 0; creators = creators[1:] {
+		for _, k := range ms.owner.keys {
+			isTheirs := principal.SameUser(k.CreatedBy, creators[0]) || k.CreatorEmail == email
+			if isTheirs && k.Public == nil && !listed[k.ID] {
+				listed[k.ID] = true
 				keys = append(keys, k)
 				creators = append(creators, kb.KeyPrefix+k.ID)
 			}
@@ -156,43 +174,10 @@ func (t *Tenant) KeysOfMember(email string) (keys []APIKey) {
 	return keys
 }
 
-// RepeatMemberRevocation decides to repeat an event that a restore or a failover has lost. It returns no events if the
-// tenant has nothing that the event would have ended.
-func (t *Tenant) RepeatMemberRevocation(lost kb.Event) []kb.Event {
-	switch e := lost.(type) {
-	case *MemberRemoved:
-		if m, found := t.members.Find(e.Email); found && m.ID == e.ID {
-			return t.RemoveMember(m)
-		}
-	case *CredentialsSet:
-		// A link is not repeated: the event that used it up may be lost for good.
-		if m, found := t.members.Find(e.Email); found && m.ID == e.ID && m.CredentialsSet.Before(e.Time) {
-			return []kb.Event{&CredentialsSet{Email: e.Email, ID: e.ID, Time: e.Time, PasswordHash: e.PasswordHash}}
-		}
-	case *SessionEnded:
-		return t.members.EndSession(e.Digest)
-	case *AppDisconnected, *AppTokenRotated:
-		return t.members.repeatAppRevocation(e)
-	case *SecondFactorSet:
-		if m, found := t.members.Find(e.Email); found && m.ID == e.ID && m.SecondFactorSet.Before(e.Time) {
-			return []kb.Event{e}
-		}
-	case *CodeUsed:
-		if m, _ := t.members.Find(e.Email); m.SecondFactor.accepts(e) {
-			return []kb.Event{e}
-		}
-	case *AccountEventRecorded:
-		if m, found := t.members.Find(e.Email); found && m.ID == e.ID && m.lacks(e.Event) {
-			return []kb.Event{e}
-		}
-	}
-	return nil
-}
-
 // GroupsOfMember returns the ids of the groups that contain an address directly, in order. The groups of connectors
 // are left out, because their source decides who is in them.
-func (t *Tenant) GroupsOfMember(email string) (ids []string) {
-	for _, group := range t.groups.groupsOf[kb.UserPrefix+email] {
+func (ms *Members) GroupsOfMember(email string) (ids []string) {
+	for _, group := range ms.owner.groups.groupsOf[kb.UserPrefix+email] {
 		if id := strings.TrimPrefix(group, kb.GroupPrefix); !kb.IsConnectorGroup(id) {
 			ids = append(ids, id)
 		}
@@ -203,8 +188,8 @@ func (t *Tenant) GroupsOfMember(email string) (ids []string) {
 
 // sponsor ties a link to its issuer, if the tenant will see when they stop being an admin. Otherwise an admin could
 // keep an unused link, and return with it after their removal.
-func (t *Tenant) sponsor(by Admin, link Invitation, now time.Time) *Invitation {
-	if t.isAdmin(by.Subject, now) {
+func (ms *Members) sponsor(by Admin, link Invitation, now time.Time) *Invitation {
+	if ms.isAdmin(by.Subject, now) {
 		link.Sponsor = by.Subject
 	}
 	return &link
@@ -212,14 +197,19 @@ func (t *Tenant) sponsor(by Admin, link Invitation, now time.Time) *Invitation {
 
 // isAdmin reports whether the tenant itself gives a subject the admin role: as an API key, by a role binding, or
 // through a group of the directory.
-func (t *Tenant) isAdmin(subject string, now time.Time) bool {
+func (ms *Members) isAdmin(subject string, now time.Time) bool {
 	if id, isKey := strings.CutPrefix(subject, kb.KeyPrefix); isKey {
-		k, _ := t.Key(id)
+		k, _ := ms.owner.Key(id)
 		return AllowsTenant(k.Grants, RoleAdmin) && (k.Expires.IsZero() || now.Before(k.Expires))
 	}
 
-	_, throughGroups := t.Expand([]string{kb.UserPrefix + subject})
-	return AllowsTenant(append(t.GrantsOf(subject), throughGroups...), RoleAdmin)
+	address := ms.AddressOf(subject)
+	if m, _ := ms.Find(address); m.Deactivated {
+		return false
+	}
+
+	_, throughGroups := ms.owner.Expand([]string{kb.UserPrefix + address})
+	return AllowsTenant(append(ms.owner.GrantsOf(address), throughGroups...), RoleAdmin)
 }
 
 // HasScopeOf reports whether two grants apply to the same place.
@@ -228,19 +218,19 @@ func (g Grant) HasScopeOf(other Grant) bool {
 }
 
 // bindAll decides to give an address several roles.
-func (t *Tenant) bindAll(by Admin, email string, grants []Grant) (events []kb.Event, err error) {
+func (ms *Members) bindAll(by Admin, email string, grants []Grant) (events []kb.Event, err error) {
 	for i, g := range grants {
 		if slices.ContainsFunc(grants[:i], g.HasScopeOf) {
 			return nil, apierror.InvalidField("grants", "must have at most one role for each scope")
 		}
 
 		// A client that edits one role sends the others back, which must not renew those of deleted knowledge bases.
-		held := t.GrantsOf(email)
+		held := ms.owner.GrantsOf(email)
 		if at := slices.IndexFunc(held, g.HasScopeOf); at >= 0 {
 			g.Orphaned = held[at].Orphaned
 		}
 
-		bound, err := t.Bind(by.Grants, Binding{Subject: email, Grant: g})
+		bound, err := ms.owner.Bind(by.Grants, Binding{Subject: email, Grant: g})
 		if err != nil {
 			return nil, err
 		}
@@ -250,8 +240,8 @@ func (t *Tenant) bindAll(by Admin, email string, grants []Grant) (events []kb.Ev
 }
 
 // unbindExcept decides to remove the roles of an address in all scopes but those of keep.
-func (t *Tenant) unbindExcept(email string, keep []Grant) (events []kb.Event) {
-	for _, b := range t.BindingsInAnyCase(email) {
+func (ms *Members) unbindExcept(email string, keep []Grant) (events []kb.Event) {
+	for _, b := range ms.owner.BindingsInAnyCase(email) {
 		if !slices.ContainsFunc(keep, b.Grant.HasScopeOf) {
 			events = append(events, &RoleUnbound{Binding: b})
 		}
@@ -260,7 +250,7 @@ func (t *Tenant) unbindExcept(email string, keep []Grant) (events []kb.Event) {
 }
 
 // joinGroups decides to add an address to groups.
-func (t *Tenant) joinGroups(email string, groups []string) (events []kb.Event, err error) {
+func (ms *Members) joinGroups(email string, groups []string) (events []kb.Event, err error) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(groups))) {
 		if kb.IsConnectorGroup(id) {
 			return nil, apierror.InvalidField(
@@ -269,7 +259,7 @@ func (t *Tenant) joinGroups(email string, groups []string) (events []kb.Event, e
 			)
 		}
 
-		joined, err := t.ChangeGroup(id, []string{kb.UserPrefix + email}, nil, false)
+		joined, err := ms.owner.ChangeGroup(id, []string{kb.UserPrefix + email}, nil, false)
 		if err != nil {
 			return nil, err
 		}
@@ -278,9 +268,9 @@ func (t *Tenant) joinGroups(email string, groups []string) (events []kb.Event, e
 	return events, nil
 }
 
-// leaveGroupsExcept decides to remove an address from the groups of [Tenant.GroupsOfMember] that are not in keep.
-func (t *Tenant) leaveGroupsExcept(email string, keep []string) (events []kb.Event) {
-	for _, id := range t.GroupsOfMember(email) {
+// leaveGroupsExcept decides to remove an address from the groups of [Members.GroupsOfMember] that are not in keep.
+func (ms *Members) leaveGroupsExcept(email string, keep []string) (events []kb.Event) {
+	for _, id := range ms.GroupsOfMember(email) {
 		if !slices.Contains(keep, id) {
 			events = append(events, &GroupChanged{ID: id, Remove: []string{kb.UserPrefix + email}})
 		}
@@ -289,9 +279,9 @@ func (t *Tenant) leaveGroupsExcept(email string, keep []string) (events []kb.Eve
 }
 
 // leaveAllGroups decides to remove an address, in any letter case, from the groups that no connector maintains.
-func (t *Tenant) leaveAllGroups(email string) (events []kb.Event) {
-	for _, spelling := range t.groups.spellingsOf(kb.UserPrefix + email) {
-		events = append(events, t.leaveGroupsExcept(strings.TrimPrefix(spelling, kb.UserPrefix), nil)...)
+func (ms *Members) leaveAllGroups(email string) (events []kb.Event) {
+	for _, spelling := range ms.owner.groups.spellingsOf(kb.UserPrefix + email) {
+		events = append(events, ms.leaveGroupsExcept(strings.TrimPrefix(spelling, kb.UserPrefix), nil)...)
 	}
 	return events
 }

@@ -17,6 +17,8 @@ type (
 	MemberRemoved struct {
 		Email string `json:"email"`
 		ID    string `json:"id"`
+		// Subjects says whose conversations to erase. It is empty if that is only the address.
+		Subjects []string `json:"subjects,omitempty"`
 	}
 	// CredentialsSet replaces a member's password and link, and ends all their sessions and apps.
 	CredentialsSet struct {
@@ -62,7 +64,7 @@ func (*SessionRenewed) Type() string { return "tenant.session_renewed" }
 func (*SessionEnded) Type() string { return "tenant.session_ended" }
 
 // MemberRevocation is an event that takes access away from a member, and so must be repeated if a restore or a
-// failover loses it. See [Tenant.RepeatMemberRevocation].
+// failover loses it. See [Members.RepeatMemberRevocation].
 type MemberRevocation interface {
 	kb.Event
 	MemberEmail() string
@@ -84,6 +86,11 @@ func (ms *Members) apply(event kb.Event) bool {
 		ms.put(e.Member)
 	case *MemberRemoved:
 		ms.remove(e.Email)
+		ms.owner.scim.drop(ms.owner.scim.userOf[e.ID])
+	case *MemberAddressChanged:
+		ms.applyAddressChange(e)
+	case *MemberDeactivationSet:
+		ms.change(e.Email, func(m *Member) { m.applyDeactivation(e) })
 	case *CredentialsSet:
 		ms.change(e.Email, func(m *Member) {
 			m.PasswordHash = e.PasswordHash
@@ -99,7 +106,7 @@ func (ms *Members) apply(event kb.Event) bool {
 			m.Sessions = append(valid, e.Session)[max(0, len(valid)+1-maxSessions):]
 		})
 	case *SessionRenewed:
-		ms.change(ms.byDigest[e.Digest], func(m *Member) {
+		ms.change(ms.index[e.Digest], func(m *Member) {
 			for i := range m.Sessions {
 				if m.Sessions[i].Digest == e.Digest {
 					m.Sessions[i].LastUsed = e.Time
@@ -126,6 +133,7 @@ func (ms *Members) change(email string, edit func(*Member)) {
 	}
 
 	m.Sessions = slices.Clone(m.Sessions)
+	m.Identities = slices.Clone(m.Identities)
 	edit(&m)
 	ms.put(m)
 }

@@ -103,7 +103,7 @@ func (ms *Members) SetSignInPolicy(requireSecondFactor bool, now time.Time) []kb
 }
 
 // ResetSecondFactor decides to remove a second factor that a member has lost. It returns no events if they have none.
-func (t *Tenant) ResetSecondFactor(by Admin, m Member, now time.Time) ([]kb.Event, error) {
+func (ms *Members) ResetSecondFactor(by Admin, m Member, now time.Time) ([]kb.Event, error) {
 	if err := by.check(); err != nil || m.SecondFactor == nil {
 		return nil, err
 	}
@@ -232,8 +232,8 @@ func (ms *Members) applySecondFactor(event kb.Event) bool {
 
 // endPasswordAccess ends what a member has got with their password: their sessions, and the apps that those connected.
 func (m *Member) endPasswordAccess() {
-	m.Sessions = nil
-	m.Apps = slices.DeleteFunc(slices.Clone(m.Apps), func(a App) bool { return a.Claims == nil })
+	m.Sessions = slices.DeleteFunc(slices.Clone(m.Sessions), func(s Session) bool { return !s.SSO })
+	m.Apps = slices.DeleteFunc(slices.Clone(m.Apps), func(a App) bool { return a.Claims == nil && !a.SSO })
 }
 
 // changeSecondFactor replaces a member's second factor with an edited copy.

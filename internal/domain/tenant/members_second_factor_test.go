@@ -55,7 +55,7 @@ func TestNoWayToASessionGetsAroundASecondFactor_M8(t *testing.T) {
 			r.Email, r.PasswordHash = adaEmail, "hash"
 			if r.Invitation != "" {
 				link := Invitation{Digest: "link", Expires: tm.now.Add(time.Hour)}
-				tm.apply(tm.tenant.ResetPassword(adminNamed("root"), tm.member(adaEmail), link, tm.now))
+				tm.apply(tm.tenant.Members().ResetPassword(adminNamed("root"), tm.member(adaEmail), link, tm.now))
 			}
 
 			tm.expect(apierror.ReasonCodeRequired, r)
@@ -140,7 +140,7 @@ func TestARequiredSecondFactorLeavesNoSessionWithoutOne_M8(t *testing.T) {
 	)
 	tm.expect("", SignIn{Email: bob, PasswordHash: "hash", Change: &SecondFactorChange{ID: "b", Step: 1}})
 
-	tm.apply(tm.tenant.ResetSecondFactor(adminNamed("root"), tm.member(adaEmail), tm.now))
+	tm.apply(tm.tenant.Members().ResetSecondFactor(adminNamed("root"), tm.member(adaEmail), tm.now))
 	tm.expect(apierror.ReasonSecondFactorRequired, withCode(appCode(11)))
 	if ada := tm.member(adaEmail); len(ada.Sessions) > 0 || len(ada.History) != 1 {
 		t.Errorf("after a reset: %+v", ada)
@@ -156,7 +156,7 @@ func TestAReplayRevivesNoCodeFactorOrSession_M8(t *testing.T) {
 		"a used recovery code": func(tm *team) { tm.expect("", withCode(recoveryCode("r1"))) },
 		"a used new one":       func(tm *team) { tm.expect("", renewal); tm.expect("", withCode(recoveryCode("r3"))) },
 		"a reset": func(tm *team) {
-			tm.apply(tm.tenant.ResetSecondFactor(adminNamed("root"), tm.member(adaEmail), tm.now))
+			tm.apply(tm.tenant.Members().ResetSecondFactor(adminNamed("root"), tm.member(adaEmail), tm.now))
 		},
 		"a requirement": func(tm *team) { tm.apply(tm.tenant.Members().SetSignInPolicy(true, tm.now), nil) },
 		"a lifted requirement": func(tm *team) {
@@ -175,7 +175,7 @@ func TestAReplayRevivesNoCodeFactorOrSession_M8(t *testing.T) {
 			if _, isPolicy := e.(*SignInPolicySet); isPolicy {
 				restored.apply([]kb.Event{e}, nil)
 			}
-			restored.apply(restored.tenant.RepeatMemberRevocation(e), nil)
+			restored.apply(restored.tenant.Members().RepeatMemberRevocation(e), nil)
 		}
 
 		state := func(tm *team) []any {

@@ -20,30 +20,30 @@ func InvitationInvalidError() error {
 }
 
 // HasValidInvitation reports whether a member has a link that works.
-func (t *Tenant) HasValidInvitation(m Member, now time.Time) bool {
+func (ms *Members) HasValidInvitation(m Member, now time.Time) bool {
 	link := m.Invitation
-	return link != nil && now.Before(link.Expires) && (link.Sponsor == "" || t.isAdmin(link.Sponsor, now))
+	return link != nil && now.Before(link.Expires) && (link.Sponsor == "" || ms.isAdmin(link.Sponsor, now))
 }
 
 // CountInvitationsBy returns how many working links would end if a subject lost the admin role.
-func (t *Tenant) CountInvitationsBy(sponsor string, now time.Time) (n int) {
-	for _, m := range t.members.list {
-		if m.Email != sponsor && m.Invitation != nil && m.Invitation.Sponsor == sponsor &&
+func (ms *Members) CountInvitationsBy(sponsor string, now time.Time) (n int) {
+	for _, m := range ms.list {
+		if m.Subject() != sponsor && m.Invitation != nil && m.Invitation.Sponsor == sponsor &&
 			now.Before(m.Invitation.Expires) {
 			n++
 		}
 	}
 
-	if n == 0 || !t.isAdmin(sponsor, now) {
+	if n == 0 || !ms.isAdmin(sponsor, now) {
 		return 0
 	}
 	return n
 }
 
 // Invitee returns the member whose valid link has a digest.
-func (t *Tenant) Invitee(digest string, now time.Time) (Member, error) {
-	m, _ := t.members.Find(t.members.byDigest[digest])
-	if !t.HasValidInvitation(m, now) || m.Invitation.Digest != digest {
+func (ms *Members) Invitee(digest string, now time.Time) (Member, error) {
+	m, _ := ms.Find(ms.index[digest])
+	if !ms.HasValidInvitation(m, now) || m.Invitation.Digest != digest {
 		return Member{}, InvitationInvalidError()
 	}
 	return m, nil
@@ -63,22 +63,30 @@ type SignIn struct {
 	Session         Session             // its LastUsed is the present time
 }
 
-// StartSession decides a new session, with the changes that the request asks for. Nothing else starts one, so no route
-// gets around a second factor. It checks the proof again, since the password or link may have been replaced while the
+// StartSession decides a new session, with the changes that the request asks for. Nothing else accepts a password, so no
+// route gets around a second factor. It checks the proof again, since the password or link may have been replaced while the
 // gateway was hashing.
 //
 // A wrong code returns events together with the error. They count the guess, and must be committed before the reply.
-func (t *Tenant) StartSession(r SignIn) ([]kb.Event, error) {
-	m, err := t.checkProof(r)
+func (ms *Members) StartSession(r SignIn) ([]kb.Event, error) {
+	m, err := ms.checkProof(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.State().Admits(); err != nil {
+	if err := ms.owner.State().Admits(); err != nil {
 		return nil, err
 	}
 
+	switch {
+	case m.Deactivated:
+		return nil, deactivatedError()
+	case !ms.owner.sso.AllowsPassword(m):
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSORequired,
+			"Your organization requires single sign-on, so you cannot use a password.")
+	}
+
 	now := r.Session.LastUsed
-	next, err := t.members.secondFactorAfter(m, r)
+	next, err := ms.secondFactorAfter(m, r)
 	if err != nil {
 		return nil, err
 	}
@@ -96,15 +104,15 @@ func (t *Tenant) StartSession(r SignIn) ([]kb.Event, error) {
 	return append(events, &SessionStarted{Email: m.Email, Session: r.Session}), nil
 }
 
-func (t *Tenant) checkProof(r SignIn) (Member, error) {
+func (ms *Members) checkProof(r SignIn) (Member, error) {
 	if r.Invitation != "" {
 		if r.NewPasswordHash == "" { // only a new password uses the link up
 			return Member{}, InvitationInvalidError()
 		}
-		return t.Invitee(r.Invitation, r.Session.LastUsed)
+		return ms.Invitee(r.Invitation, r.Session.LastUsed)
 	}
 
-	m, _ := t.members.Find(r.Email)
+	m, _ := ms.Find(r.Email)
 	if m.PasswordHash == "" || m.PasswordHash != r.PasswordHash {
 		return Member{}, SignInFailedError()
 	}

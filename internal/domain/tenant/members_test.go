@@ -48,7 +48,7 @@ func (tm *team) invite(by Admin, email string, role Role, groups ...string) {
 	tm.Helper()
 	link := &Invitation{Digest: email, Expires: tm.now.Add(time.Hour)}
 	m := Member{ID: fmt.Sprint("id", tm.tenant.Revision()), Email: email, Created: tm.now, Invitation: link}
-	tm.apply(tm.tenant.AddMember(by, m, []Grant{{Role: role}}, groups))
+	tm.apply(tm.tenant.Members().AddMember(by, m, []Grant{{Role: role}}, groups))
 }
 
 func (tm *team) signIn(r SignIn, session string) ([]kb.Event, error) {
@@ -59,7 +59,7 @@ func (tm *team) signIn(r SignIn, session string) ([]kb.Event, error) {
 		IdleTimeout: 8 * time.Hour,
 		LastUsed:    tm.now,
 	}
-	return tm.tenant.StartSession(r)
+	return tm.tenant.Members().StartSession(r)
 }
 
 func (tm *team) member(email string) Member {
@@ -110,9 +110,9 @@ func TestOnlyAnAdminOfTheWholeTenantIssuesLinks_M6(t *testing.T) {
 
 	for _, g := range []Grant{{Role: RoleEditor, AllDocuments: true}, {Role: RoleAdmin, KnowledgeBase: "wiki"}} {
 		by := Admin{Subject: "eve", Grants: []Grant{g}}
-		_, addErr := tm.tenant.AddMember(by, Member{Email: "ceo@example.com"}, nil, nil)
-		_, resetErr := tm.tenant.ResetPassword(by, tm.member(adaEmail), Invitation{}, tm.now)
-		_, groupsErr := tm.tenant.SetMemberGroups(by, tm.member(adaEmail), []string{"board"})
+		_, addErr := tm.tenant.Members().AddMember(by, Member{Email: "ceo@example.com"}, nil, nil)
+		_, resetErr := tm.tenant.Members().ResetPassword(by, tm.member(adaEmail), Invitation{}, tm.now)
+		_, groupsErr := tm.tenant.Members().SetMemberGroups(by, tm.member(adaEmail), []string{"board"})
 		for _, err := range []error{addErr, resetErr, groupsErr} {
 			if !apierror.Is(err, apierror.ReasonPermission) {
 				t.Errorf("with %+v: %v", g, err)
@@ -125,7 +125,7 @@ func TestALinkEndsWithItsIssuersAdminRole_M6(t *testing.T) {
 	const boss = "boss@example.com"
 	root := adminNamed("root")
 	for issuer, demote := range map[string]func(*team){
-		boss:    func(tm *team) { tm.apply(tm.tenant.RemoveMember(tm.member(boss)), nil) },
+		boss:    func(tm *team) { tm.apply(tm.tenant.Members().RemoveMember(tm.member(boss)), nil) },
 		"key:k": func(tm *team) { tm.apply(tm.tenant.RevokeKey("k"), nil) },
 		"u1":    func(tm *team) { tm.apply(tm.tenant.DeleteGroup("admins"), nil) },
 	} {
@@ -136,11 +136,11 @@ func TestALinkEndsWithItsIssuersAdminRole_M6(t *testing.T) {
 		tm.apply(tm.tenant.Bind(root.Grants, Binding{Subject: "group:admins", Grant: root.Grants[0]}))
 
 		tm.invite(adminNamed(issuer), adaEmail, RoleAdmin)
-		if _, err := tm.tenant.Invitee(adaEmail, tm.now); err != nil {
+		if _, err := tm.tenant.Members().Invitee(adaEmail, tm.now); err != nil {
 			t.Fatalf("the link of %s: %v", issuer, err)
 		}
 		demote(tm)
-		if _, err := tm.tenant.Invitee(adaEmail, tm.now); err == nil {
+		if _, err := tm.tenant.Members().Invitee(adaEmail, tm.now); err == nil {
 			t.Errorf("the link of %s outlives their role", issuer)
 		}
 	}
@@ -152,10 +152,10 @@ func TestTheLinksThatEndWithAnAdminAreCounted_M6(t *testing.T) {
 	tm.invite(adminNamed(adaEmail), "bob@example.com", RoleViewer)
 	tm.invite(adminNamed("root"), "cy@example.com", RoleViewer)
 
-	if n := tm.tenant.CountInvitationsBy(adaEmail, tm.now); n != 1 {
+	if n := tm.tenant.Members().CountInvitationsBy(adaEmail, tm.now); n != 1 {
 		t.Errorf("%d links now", n)
 	}
-	if n := tm.tenant.CountInvitationsBy(adaEmail, tm.now.Add(time.Hour)); n != 0 {
+	if n := tm.tenant.Members().CountInvitationsBy(adaEmail, tm.now.Add(time.Hour)); n != 0 {
 		t.Errorf("%d links after their expiry", n)
 	}
 }
@@ -181,8 +181,8 @@ func TestSessionsEndWhenIdleOldOrTooMany_M6(t *testing.T) {
 	for i := range maxSessions + 1 {
 		tm.apply(tm.signIn(withPassword, fmt.Sprint(i)))
 	}
-	if tm.isSignedIn("0") || !tm.isSignedIn("1") || len(tm.tenant.members.byDigest) != maxSessions {
-		t.Errorf("sessions: %v", tm.tenant.members.byDigest)
+	if tm.isSignedIn("0") || !tm.isSignedIn("1") || len(tm.tenant.members.index) != maxSessions+2 { // id and subject
+		t.Errorf("sessions: %v", tm.tenant.members.index)
 	}
 }
 
@@ -190,7 +190,9 @@ func TestAPasswordThatWasReplacedDuringTheSignInStartsNoSession_M6(t *testing.T)
 	tm := newTeam(t)
 	tm.invite(adminNamed("root"), adaEmail, RoleViewer)
 	tm.apply(tm.signIn(SignIn{Invitation: adaEmail, NewPasswordHash: "old"}, "s"))
-	tm.apply(tm.tenant.ResetPassword(adminNamed("root"), tm.member(adaEmail), Invitation{Digest: "new"}, tm.now))
+	tm.apply(
+		tm.tenant.Members().ResetPassword(adminNamed("root"), tm.member(adaEmail), Invitation{Digest: "new"}, tm.now),
+	)
 
 	for _, hash := range []string{"old", ""} {
 		if _, err := tm.signIn(SignIn{Email: adaEmail, PasswordHash: hash}, "t"); err == nil {
@@ -203,7 +205,7 @@ func TestRemovalTakesRolesAndGroupsButNotThoseOfConnectors_M6(t *testing.T) {
 	tm := newTeam(t)
 	tm.invite(adminNamed("root"), "Ada@Example.com", RoleEditor, "hr")
 	tm.apply(tm.tenant.ChangeGroup("connector/wiki/drive/g", []string{"user:" + adaEmail}, nil, false))
-	tm.apply(tm.tenant.RemoveMember(tm.member(adaEmail)), nil)
+	tm.apply(tm.tenant.Members().RemoveMember(tm.member(adaEmail)), nil)
 
 	reader, _ := tm.tenant.Expand([]string{"user:" + adaEmail})
 	want := []string{"group:connector/wiki/drive/g", "user:" + adaEmail}
@@ -222,7 +224,7 @@ func TestRepeatedRevocationsSpareWhatCameAfterTheRestore_M6(t *testing.T) {
 	restored := tm.backup()
 
 	tm.events = nil
-	tm.apply(tm.tenant.RemoveMember(tm.member(emails[0])), nil)
+	tm.apply(tm.tenant.Members().RemoveMember(tm.member(emails[0])), nil)
 	tm.apply(tm.tenant.Members().EndSession("session of "+emails[1]), nil)
 	for _, email := range emails[2:] {
 		tm.apply(tm.signIn(SignIn{Email: email, PasswordHash: "old", NewPasswordHash: "lost"}, "new of "+email))
@@ -231,7 +233,7 @@ func TestRepeatedRevocationsSpareWhatCameAfterTheRestore_M6(t *testing.T) {
 	restored.now = tm.now
 	restored.apply(restored.signIn(SignIn{Email: emails[3], PasswordHash: "old", NewPasswordHash: "later"}, "later"))
 	for _, e := range restored.tenant.MissedRevocations(tm.tenant, tm.events) {
-		restored.apply(restored.tenant.RepeatMemberRevocation(e), nil)
+		restored.apply(restored.tenant.Members().RepeatMemberRevocation(e), nil)
 	}
 
 	for i, want := range []string{"", "old", "lost", "later"} {

@@ -49,7 +49,7 @@ func (t *Tenant) ClaimName(e KBEntry) (events []kb.Event) {
 	}
 
 	for _, b := range t.bindings {
-		if ends(b.Grant) && !principal.SameUser(b.Subject, e.CreatedBy) {
+		if ends(b.Grant) && !principal.SameUser(b.Subject, t.members.AddressOf(e.CreatedBy)) {
 			events = append(events, &RoleUnbound{Binding: b})
 		}
 	}

@@ -44,12 +44,15 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 		events = append(events, &RoleBound{Binding: b})
 	}
 	for _, m := range from.members.list {
+		m.Identities = slices.Clone(m.Identities)
+		m.endSSOAccess()
 		m.Invitation = nil
 		m.Sessions = nil
 		m.Apps = nil
 		events = append(events, &MemberAdded{Member: m})
 	}
 	events = append(events, t.members.SetSignInPolicy(from.members.requireSecondFactor, now)...)
+	events = append(events, from.scim.restoreEvents()...)
 	for _, k := range from.keys {
 		if slices.Contains(keyIDs, k.ID) {
 			events = append(events, &KeyCreated{Key: k})
@@ -64,8 +67,11 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	if from.llm != nil {
 		events = append(events, &LLMSet{LLM: *from.llm})
 	}
-	if from.provider != nil {
-		events = append(events, &IdentityProviderSet{Provider: *from.provider})
+	if from.sso.provider != nil {
+		events = append(events, &IdentityProviderSet{Provider: *from.sso.provider})
+	}
+	if from.sso.policy.Required {
+		events = append(events, &SSOPolicySet{Policy: from.sso.policy})
 	}
 	if from.lifecycle.Suspended {
 		events = append(events, &Suspended{Reason: from.lifecycle.Reason})
@@ -81,6 +87,10 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) &&
 			withhold("apiKeys/"+k.ID)
 	})
+	if present.sso.policy.Required {
+		t.sso.policy = present.sso.policy
+	}
+	t.members.followAddresses(&present.members)
 	t.members.keepRevoked(&present.members, withhold)
 	for i, k := range t.keys {
 		if now, found := present.Key(k.ID); found {
@@ -94,8 +104,8 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	if t.llm != nil && !t.llm.isSame(present.llm) && withhold("llm") {
 		t.llm = present.llm // the tenant has left that provider, or replaced its key
 	}
-	if t.provider != nil && !t.provider.hasSettingsOf(present.provider) && withhold(IdentityProviderName) {
-		t.provider = present.provider
+	if t.sso.provider != nil && !t.sso.provider.hasSettingsOf(present.sso.provider) && withhold(IdentityProviderName) {
+		t.sso.provider = present.sso.provider
 	}
 
 	// A rule can deny a group that got its first member only after the backup.

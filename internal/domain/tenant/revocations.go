@@ -10,16 +10,31 @@ import (
 // MissedRevocations returns the revocations that a restored tenant lacks. newer is the tenant in a newer backup, and
 // missed are the events that only it has. What those events did not touch stays, and so do later changes to it.
 func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event {
+	// Revocations name the addresses of their time, so those change first. That needs a copy.
 	var out []kb.Event
+	if hasEvent[*MemberAddressChanged](missed) {
+		t = t.cloneAccess()
+		out = t.members.followAddresses(&newer.members)
+	}
+
 	var roles []Binding
 	members := make(map[string][]string) // that were added or removed, by group
 	for _, event := range missed {
 		switch e := event.(type) {
 		case *KeyRevoked:
 			out = append(out, t.RevokeKey(e.ID)...)
-		case *MemberRemoved, *CredentialsSet, *SessionEnded, *SecondFactorSet, *AccountEventRecorded:
-			if len(t.RepeatMemberRevocation(e)) > 0 {
+		case *MemberRemoved, *CredentialsSet, *SessionEnded, *SecondFactorSet, *AccountEventRecorded,
+			*IdentityRecorded, *IdentityRevoked, *IdentitiesUnlinked:
+			if len(t.members.RepeatMemberRevocation(e)) > 0 {
 				out = append(out, e)
+			}
+		case *MemberDeactivationSet:
+			if m, _ := newer.members.FindID(e.ID); m.DeactivationSet.Equal(e.Time) {
+				out = append(out, t.members.RepeatMemberRevocation(e)...)
+			}
+		case *SSOPolicySet:
+			if newer.sso.policy.Time.Equal(e.Policy.Time) {
+				out = append(out, t.sso.repeatRevocation(e)...)
 			}
 		case *AppDisconnected:
 			out = append(out, t.members.repeatAppRevocation(e)...)
@@ -29,7 +44,8 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 				out = append(out, t.members.repeatAppRevocation(e)...)
 			}
 		case *CodeUsed: // the codes of an app have long expired, but a recovery code may be one that out brings back
-			if e.RecoveryCode != "" && (len(t.RepeatMemberRevocation(e)) > 0 || hasEvent[*SecondFactorSet](out)) {
+			if e.RecoveryCode != "" &&
+				(len(t.members.RepeatMemberRevocation(e)) > 0 || hasEvent[*SecondFactorSet](out)) {
 				out = append(out, e)
 			}
 		case *SignInPolicySet:
@@ -40,6 +56,15 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 			roles = append(roles, e.Binding)
 		case *RoleUnbound:
 			roles = append(roles, e.Binding)
+		case *MemberAddressChanged: // what the member lost before the change has moved with them here
+			m, found := t.members.FindID(e.ID)
+			if !found {
+				continue
+			}
+			roles = append(roles, t.Bindings(m.Email)...)
+			for _, id := range append(t.members.GroupsOfMember(m.Email), newer.members.GroupsOfMember(m.Email)...) {
+				members[id] = append(members[id], kb.UserPrefix+m.Email)
+			}
 		case *GroupChanged:
 			members[e.ID] = append(append(members[e.ID], e.Add...), e.Remove...)
 		case *GroupDeleted:
@@ -66,7 +91,7 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		}
 	}
 	out = append(out, t.missedLLMChange(missed)...)
-	out = append(out, t.missedProviderChange(missed)...)
+	out = append(out, t.sso.missedProviderChange(missed)...)
 	if hasEvent[*Suspended](missed) && newer.lifecycle.Suspended && !t.lifecycle.Suspended {
 		out = append(out, &Suspended{Reason: newer.SuspendReason()})
 	}
@@ -74,6 +99,23 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		out = append(out, &DeleteRequested{PurgeAt: newer.PurgeAt()})
 	}
 	return out
+}
+
+// cloneAccess returns a copy whose keys, role bindings, groups and members can be changed.
+func (t *Tenant) cloneAccess() *Tenant {
+	clone := *t
+	clone.keys = slices.Clone(t.keys)
+	clone.bindings = slices.Clone(t.bindings)
+	clone.members.list = slices.Clone(t.members.list)
+	clone.members.index = maps.Clone(t.members.index)
+	clone.scim.users = slices.Clone(t.scim.users)
+	clone.scim.userOf = maps.Clone(t.scim.userOf)
+
+	clone.groups = directory{}
+	for id, members := range t.groups.members {
+		clone.groups.apply(id, members, nil)
+	}
+	return clone.attachParts()
 }
 
 // reduce returns the event that limits another tenant's binding to what this one grants, if it exceeds that.

@@ -37,11 +37,11 @@ func TestAnAddressThatWasStoredWithCapitalsGrantsNothingNew_M7(t *testing.T) {
 func TestLoweringARoleKeepsItsScopes_M7(t *testing.T) {
 	tm, admin := newTeam(t), adminNamed("root")
 	grants := []Grant{{Role: RoleAdmin, KnowledgeBase: "a"}, {Role: RoleViewer, KnowledgeBase: "b"}}
-	tm.apply(tm.tenant.AddMember(admin, Member{Email: adaEmail}, grants, nil))
+	tm.apply(tm.tenant.Members().AddMember(admin, Member{Email: adaEmail}, grants, nil))
 
 	grants[0].Role = RoleEditor
 	for range 2 {
-		tm.apply(tm.tenant.SetMemberRole(admin, tm.member(adaEmail), Grant{Role: RoleEditor}))
+		tm.apply(tm.tenant.Members().SetMemberRole(admin, tm.member(adaEmail), Grant{Role: RoleEditor}))
 		if got := tm.tenant.GrantsOf(adaEmail); !slices.Equal(got, grants) {
 			t.Errorf("the member is %v, want %v", got, grants)
 		}
@@ -91,7 +91,10 @@ func TestAMembersKeysIncludeThoseCreatedWithThem_M7(t *testing.T) {
 		tm.apply([]kb.Event{&KeyCreated{Key: APIKey{ID: id, CreatedBy: creator}}}, nil)
 	}
 
-	if keys := tm.tenant.KeysOfMember(adaEmail); len(keys) != 2 || keys[0].ID != "own" || keys[1].ID != "derived" {
+	if keys := tm.tenant.Members().KeysOfMember(
+		adaEmail,
+	); len(keys) != 2 || keys[0].ID != "own" ||
+		keys[1].ID != "derived" {
 		t.Errorf("her keys are %v", keys)
 	}
 }

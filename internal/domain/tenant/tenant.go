@@ -31,9 +31,10 @@ type Tenant struct {
 	webhooks   []Webhook   // by id
 	groups     directory
 	members    Members
+	sso        SSO
+	scim       SCIM
 	accounts   accountNames
-	llm        *LLM              // nil: the server's LLM answers
-	provider   *IdentityProvider // nil: it has none of its own
+	llm        *LLM // nil: the server's LLM answers
 
 	conversationDays *int32 // nil: the default; never changed in place
 
@@ -56,7 +57,15 @@ type KBEntry struct {
 }
 
 // New returns the empty state of a tenant.
-func New(id string, tier settings.Tier) *Tenant { return &Tenant{id: id, tier: tier} }
+func New(id string, tier settings.Tier) *Tenant { return (&Tenant{id: id, tier: tier}).attachParts() }
+
+// attachParts lets the parts of a new tenant reach each other.
+func (t *Tenant) attachParts() *Tenant {
+	t.members.owner = t
+	t.sso.owner = t
+	t.scim.owner = t
+	return t
+}
 
 // ID is the tenant's id.
 func (t *Tenant) ID() string { return t.id }
@@ -231,7 +240,7 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 		}
 	default:
 		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) &&
-			!t.applyFile(seq, e) && !t.applyLLM(e) && !t.applyIdentityProvider(e) && !t.members.apply(e) {
+			!t.applyFile(seq, e) && !t.applyLLM(e) && !t.sso.apply(e) && !t.scim.apply(e) && !t.members.apply(e) {
 			return fmt.Errorf("tenant: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
@@ -243,6 +252,7 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 // the erasure.
 func (t *Tenant) ResetTo(revision int64, at time.Time) {
 	*t = Tenant{id: t.id, tier: t.tier, revision: revision, erased: revision, since: at.UTC()}
+	t.attachParts()
 }
 
 // Since is when the former tenant of this name was erased; zero: there was none.
@@ -250,12 +260,13 @@ func (t *Tenant) Since() time.Time { return t.since }
 
 // PurgeTombstone returns the minimal state to keep during an erasure: that the tenant is being purged.
 func (t *Tenant) PurgeTombstone() *Tenant {
-	return &Tenant{
+	tombstone := &Tenant{
 		id:        t.id,
 		tier:      t.tier,
 		revision:  t.revision,
 		lifecycle: lifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt},
 	}
+	return tombstone.attachParts()
 }
 
 // put inserts or replaces a knowledge base's entry.
@@ -289,6 +300,8 @@ type image struct {
 	ConversationDays *int32 `json:"conversation_days,omitempty"`
 
 	IdentityProvider *IdentityProvider `json:"identity_provider,omitempty"`
+	SSOPolicy        SSOPolicy         `json:"sso_policy,omitzero"`
+	SCIM             []SCIMResource    `json:"scim,omitempty"`
 
 	Leaving  []DeletingFile      `json:"leaving_files,omitempty"`
 	FilesDue time.Time           `json:"files_due,omitzero"`
@@ -319,7 +332,9 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 	im.ConversationDays = t.conversationDays
 	im.Accounts = t.accounts
 	im.RequireSecondFactor = t.members.requireSecondFactor
-	im.IdentityProvider = t.provider
+	im.IdentityProvider = t.sso.provider
+	im.SSOPolicy = t.sso.policy
+	im.SCIM = slices.Concat(t.scim.users, t.scim.groups)
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
@@ -353,15 +368,19 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 	t.conversationDays = im.ConversationDays
 	t.accounts = im.Accounts
 	t.members.requireSecondFactor = im.RequireSecondFactor
-	t.provider = im.IdentityProvider
+	t.sso.provider = im.IdentityProvider
+	t.sso.policy = im.SSOPolicy
 	for id, members := range im.Groups {
 		t.groups.apply(id, members, nil)
 	}
 	for _, m := range im.Members {
 		t.members.put(m)
 	}
+	for _, r := range im.SCIM {
+		t.scim.store(r)
+	}
 	for _, e := range im.KBs {
 		t.put(e)
 	}
-	return t, nil
+	return t.attachParts(), nil
 }

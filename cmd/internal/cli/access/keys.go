@@ -117,6 +117,7 @@ func NewWhoamiCmd(a *cmdutil.App) *cobra.Command {
 				out.Pairs(nil, [][2]string{
 					{"tenant", resource.TenantID(res.GetTenant())},
 					{"subject", res.GetSubject()},
+					{"member", strings.TrimPrefix(res.GetMember(), "members/")},
 					{"API key", resource.KeyID(res.GetApiKey())},
 					{"roles", cmp.Or(grantTexts(res.GetGrants()), "none")},
 					{"groups", strings.Join(res.GetScope().GetGroups(), ", ")},

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/url"
+	"strings"
 
 	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
@@ -189,7 +190,8 @@ func checkToken(ctx context.Context, s *cmdutil.Session, operator bool) (answer 
 		return res, "an operator", err
 	}
 	res, err := cmdutil.Call(ctx, s, s.Access.WhoAmI, &granaryv1.WhoAmIRequest{})
-	who = output.OneLine(res.GetSubject()) + " of tenant " + resource.TenantID(res.GetTenant())
+	name := cmp.Or(strings.TrimPrefix(res.GetMember(), "members/"), res.GetSubject())
+	who = output.OneLine(name) + " of tenant " + resource.TenantID(res.GetTenant())
 	if end := res.GetExpireTime(); end != nil {
 		who += ", expires " + output.Time(end)
 	}

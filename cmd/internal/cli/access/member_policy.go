@@ -1,7 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,32 +15,56 @@ import (
 func newMemberPolicyCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy",
-		Short: "Show or set whether members need a second factor",
+		Short: "Show or set whether members need a second factor or single sign-on",
 		Long: `Requiring a second factor ends the sessions of the members who have none. They set one up at their
-next sign-in. It does not apply to single sign-on or API keys.`,
-		Example: "  granary member policy --require-second-factor\n  granary member policy --require-second-factor=false",
-		Args:    cobra.NoArgs,
+next sign-in. It does not apply to single sign-on or API keys.
+
+Requiring single sign-on ends the sessions and apps that began with a password. Exempt an admin who has
+one, so that somebody can sign in if the identity provider fails.`,
+		Example: `  granary member policy --require-second-factor
+  granary member policy --require-sso --exempt admin@example.com
+  granary member policy --require-sso=false`,
+		Args: cobra.NoArgs,
 	}
-	require := cmd.Flags().Bool("require-second-factor", false, "require a second factor with every password")
+	flags := cmd.Flags()
+	secondFactor := flags.Bool("require-second-factor", false, "require a second factor with every password")
+	sso := flags.Bool("require-sso", false, "require single sign-on, so that passwords stop working")
+	exempt := flags.StringSlice(
+		"exempt",
+		nil,
+		`replace the members who may still use a password (repeatable; "" for none)`,
+	)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-		show := func(policy *granaryv1.SignInPolicy, err error) error {
-			return out.Show(policy, err, func() {
-				out.Printf("second factor required: %s\n", output.YesNo(policy.GetRequireSecondFactor()))
-			})
+		stored, err := cmdutil.Call(ctx, s, s.Members.GetSignInPolicy, &granaryv1.GetSignInPolicyRequest{})
+		changesSSO := flags.Changed("require-sso") || flags.Changed("exempt")
+		if err != nil || !changesSSO && !flags.Changed("require-second-factor") {
+			return showPolicy(out, stored.GetPolicy(), err)
 		}
 
-		if !cmd.Flags().Changed("require-second-factor") {
-			res, err := cmdutil.Call(ctx, s, s.Members.GetSignInPolicy, &granaryv1.GetSignInPolicyRequest{})
-			return show(res.GetPolicy(), err)
+		policy := &granaryv1.SignInPolicy{RequireSecondFactor: stored.GetPolicy().GetRequireSecondFactor()}
+		cmdutil.Override(flags, "require-second-factor", &policy.RequireSecondFactor, *secondFactor)
+		if changesSSO {
+			policy.Sso = cmp.Or(stored.GetPolicy().GetSso(), &granaryv1.SsoPolicy{})
+			cmdutil.Override(flags, "require-sso", &policy.Sso.Required, *sso)
+			cmdutil.Override(flags, "exempt", &policy.Sso.ExemptMembers, *exempt)
 		}
-		res, err := cmdutil.Call(ctx, s, s.Members.UpdateSignInPolicy, &granaryv1.UpdateSignInPolicyRequest{
-			Policy:    &granaryv1.SignInPolicy{RequireSecondFactor: *require},
-			RequestId: cmdutil.RequestID(),
-		})
-		return show(res.GetPolicy(), err)
+
+		req := &granaryv1.UpdateSignInPolicyRequest{Policy: policy, RequestId: cmdutil.RequestID()}
+		res, err := cmdutil.Call(ctx, s, s.Members.UpdateSignInPolicy, req)
+		return showPolicy(out, res.GetPolicy(), err)
 	})
 	return cmd
+}
+
+func showPolicy(out *output.Printer, policy *granaryv1.SignInPolicy, err error) error {
+	return out.Show(policy, err, func() {
+		out.Printf("second factor required: %s\n", output.YesNo(policy.GetRequireSecondFactor()))
+		out.Printf("single sign-on required: %s\n", output.YesNo(policy.GetSso().GetRequired()))
+		if exempt := policy.GetSso().GetExemptMembers(); len(exempt) > 0 {
+			out.Printf("exempt: %s\n", strings.Join(exempt, ", "))
+		}
+	})
 }
 
 func newMemberResetSecondFactorCmd(a *cmdutil.App) *cobra.Command {

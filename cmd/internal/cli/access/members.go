@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,12 @@ Access rules name a member as user:ADDRESS. Granary sends no mail: you pass the 
 		newMemberAddCmd(a),
 		newMemberInviteCmd(a),
 		newMemberListCmd(a),
+		newMemberShowCmd(a),
 		newMemberUpdateCmd(a),
+		newMemberChangeAddressCmd(a),
+		newMemberRelinkCmd(a),
+		newMemberDeactivateCmd(a),
+		newMemberReactivateCmd(a),
 		newMemberResetCmd(a),
 		newMemberResetSecondFactorCmd(a),
 		newMemberPolicyCmd(a),
@@ -97,7 +103,7 @@ func newMemberListCmd(a *cmdutil.App) *cobra.Command {
 
 				var rows [][]output.Cell
 				for _, m := range all.GetMembers() {
-					groups := strings.Join(m.GetGroups(), ", ")
+					groups := strings.Join(slices.Concat(m.GetGroups(), m.GetProvisionedGroups()), ", ")
 					rows = append(rows, output.Cells(m.GetEmail(), grantTexts(m.GetGrants()), groups, memberStatus(m)))
 				}
 				out.List(empty, []string{"ADDRESS", "ROLES", "GROUPS", "STATUS"}, rows)
@@ -227,12 +233,20 @@ func describeMember(m *granaryv1.Member) string {
 
 func memberStatus(m *granaryv1.Member) string {
 	switch {
+	case m.GetDeactivated() && len(m.GetApiKeys()) > 0:
+		return "deactivated, but has valid API keys"
+	case m.GetDeactivated():
+		return "deactivated"
 	case m.GetHasPassword() && m.GetHasSecondFactor():
 		return "active, second factor"
 	case m.GetHasPassword():
 		return "active"
+	case slices.ContainsFunc(m.GetIdentities(), isLinked):
+		return "single sign-on"
 	case m.GetInvitationExpireTime() != nil:
 		return "invited"
+	case m.GetProvisioned():
+		return "provisioned"
 	}
 	return "no password"
 }

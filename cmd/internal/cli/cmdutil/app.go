@@ -133,6 +133,12 @@ func (a *App) Prompt(ctx context.Context, question string) (bool, error) {
 
 // Ask asks a question on the terminal, and returns the answer in lower case.
 func (a *App) Ask(ctx context.Context, question string) (string, error) {
+	answer, err := a.ReadLine(ctx, question)
+	return strings.ToLower(answer), err
+}
+
+// ReadLine is [App.Ask] for an answer whose letter case matters.
+func (a *App) ReadLine(ctx context.Context, question string) (string, error) {
 	_, _ = fmt.Fprintf(a.Env.Stderr, "%s ", question)
 	answer, err := Interruptible(ctx, func() (string, error) {
 		line, err := bufio.NewReader(a.Env.Stdin).ReadString('\n')
@@ -141,7 +147,7 @@ func (a *App) Ask(ctx context.Context, question string) (string, error) {
 		}
 		return line, err
 	})
-	return strings.ToLower(strings.TrimSpace(answer)), err
+	return strings.TrimSpace(answer), err
 }
 
 // printer builds the Printer from the shared flags and the terminal's capabilities.

@@ -1,6 +1,7 @@
 package sso
 
 import (
+	"io"
 	"slices"
 	"strings"
 
@@ -11,26 +12,56 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+// googleIssuer is the same for all companies.
+const googleIssuer = "https://accounts.google.com"
+
 // providerFlags are the settings of an identity provider on the command line.
 type providerFlags struct {
 	set        *pflag.FlagSet
 	passed     granaryv1.IdentityProvider
 	roles      []string
 	parameters []string
+	secretFile string
+	stdin      io.Reader
 }
 
-func addFlags(cmd *cobra.Command) *providerFlags {
-	f := &providerFlags{set: cmd.Flags()}
+func addFlags(cmd *cobra.Command, stdin io.Reader) *providerFlags {
+	f := &providerFlags{set: cmd.Flags(), stdin: stdin}
 	p := &f.passed
 
+	f.set.StringVar(
+		&p.Preset,
+		"preset",
+		"",
+		"google, entra, okta, or oidc for any other; the server then performs the sign-in",
+	)
 	f.set.StringVar(&p.Issuer, "issuer", "", "the provider's `URL`, exactly as in the iss claim of its tokens")
 	f.set.StringVar(&p.Audience, "audience", "", "what the aud claim must contain (default urn:granary:tenant:TENANT)")
 
-	f.set.StringVar(&p.ClientId, "client-id", "", "the console's public OAuth client at the provider")
+	f.set.StringVar(&p.ClientId, "client-id", "", "the console's OAuth client at the provider")
+	f.set.StringVar(
+		&f.secretFile,
+		"client-secret-file",
+		"",
+		"read its secret from this `file`, or - for standard input",
+	)
+	f.set.StringSliceVar(&p.Domains, "domain", nil, "admit only people of this email domain; repeatable")
+	f.set.BoolVar(&p.TrustEmail, "trust-email", false, "treat addresses as verified unless the provider says otherwise")
+	f.set.StringVar(
+		&p.DefaultRole,
+		"default-role",
+		"",
+		"viewer or editor: the role of people whom their first sign-in adds",
+	)
 	f.set.StringVar(&p.DisplayName, "name", "", "the label of the sign-in button (default: the issuer's host)")
-	f.set.StringArrayVar(&p.Scopes, "scope", nil, "a scope to request besides openid; repeatable (default email)")
+	f.set.StringArrayVar(
+		&p.Scopes,
+		"scope",
+		nil,
+		"a scope to request besides openid; repeatable (default: the preset's, or email)",
+	)
 	f.set.StringArrayVar(&f.parameters, "parameter", nil, "`NAME=VALUE` for the authorization request; repeatable")
-	f.set.BoolVar(&p.UseIdToken, "use-id-token", false, "make the console send the ID token, not the access token")
+	f.set.BoolVar(&p.UseIdToken, "use-id-token", false, "accept ID tokens in the API, not access tokens")
 
 	f.set.StringVar(&p.SubjectClaim, "subject-claim", "", "the claim that identifies the user (default sub)")
 	f.set.StringVar(&p.RolesClaim, "roles-claim", "", "the claim with the user's roles (default roles)")
@@ -47,9 +78,14 @@ func addFlags(cmd *cobra.Command) *providerFlags {
 
 // apply returns the stored settings, which may be nil, with the flags applied.
 func (f *providerFlags) apply(stored *granaryv1.IdentityProvider) (*granaryv1.IdentityProvider, error) {
+	changesIssuer := f.set.Changed("issuer")
+	if !changesIssuer && f.passed.GetPreset() == "google" && stored.GetPreset() != "google" {
+		f.passed.Issuer, changesIssuer = googleIssuer, true
+	}
+
 	// The roles and claims of one provider may mean something else at another.
 	p := stored
-	if p == nil || f.set.Changed("issuer") && f.passed.GetIssuer() != p.GetIssuer() {
+	if p == nil || changesIssuer && f.passed.GetIssuer() != p.GetIssuer() {
 		p = &granaryv1.IdentityProvider{Issuer: f.passed.GetIssuer()}
 	}
 	if p.GetIssuer() == "" {
@@ -77,7 +113,16 @@ func (f *providerFlags) apply(stored *granaryv1.IdentityProvider) (*granaryv1.Id
 	cmdutil.Override(f.set, "groups-claim", &p.GroupsClaim, f.passed.GetGroupsClaim())
 	cmdutil.Override(f.set, "email-claim", &p.EmailClaim, f.passed.GetEmailClaim())
 	cmdutil.Override(f.set, "map-role", &p.Roles, roles)
-	return p, nil
+	cmdutil.Override(f.set, "preset", &p.Preset, f.passed.GetPreset())
+	cmdutil.Override(f.set, "domain", &p.Domains, f.passed.GetDomains())
+	cmdutil.Override(f.set, "trust-email", &p.TrustEmail, f.passed.GetTrustEmail())
+	cmdutil.Override(f.set, "default-role", &p.DefaultRole, f.passed.GetDefaultRole())
+
+	cmdutil.Override(f.set, "client-secret-file", &p.HasClientSecret, false)
+	if f.secretFile != "" {
+		p.ClientSecret, err = cmdutil.ReadSecret(f.secretFile, f.stdin)
+	}
+	return p, err
 }
 
 // parsePairs splits each value of a flag at the equals sign that index finds. It skips empty values.

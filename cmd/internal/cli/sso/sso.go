@@ -24,9 +24,9 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 account, and the API accepts the provider's tokens. A change applies on every node within a second.
 These commands require the admin role.`,
 		Example: `  granary sso get
-  granary sso set --issuer https://login.example.com/realms/acme --client-id granary-console`,
+  granary sso set --preset oidc --issuer https://login.example.com/realms/acme --client-id granary-console`,
 	}))
-	cmd.AddCommand(newSetCmd(a), newGetCmd(a), newDeleteCmd(a))
+	cmd.AddCommand(newSetCmd(a), newTestCmd(a), newGetCmd(a), newDeleteCmd(a))
 	return cmd
 }
 
@@ -39,11 +39,12 @@ from the defaults. The server reads the provider's discovery document and keys b
 so without flags the command checks the provider, and picks up changed endpoints.
 
 Name a nested claim by its path, such as /realm_access/roles.`,
-		Example: `  granary sso set --issuer https://login.example.com/realms/acme --client-id granary-console
+		Example: `  granary sso set --preset oidc --issuer https://login.example.com/realms/acme --client-id granary-console
+  granary sso set --preset google --client-id ID --client-secret-file secret.txt --domain example.com
   granary sso set --roles-claim /realm_access/roles --map-role staff=viewer --map-role kb-admins=admin`,
 		Args: cobra.NoArgs,
 	}
-	flags := addFlags(cmd)
+	flags := addFlags(cmd, a.Env.Stdin)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		state, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, &granaryv1.GetIdentityProviderRequest{})
@@ -107,9 +108,14 @@ func printProvider(o *output.Printer, p *granaryv1.IdentityProvider, state *gran
 
 	o.Pairs(nil, [][2]string{
 		{"issuer", cmp.Or(p.GetIssuer(), "none; set one with: granary sso set")},
+		{"preset", p.GetPreset()},
 		{"audience", cmp.Or(p.GetAudience(), audience)},
 		{"name", p.GetDisplayName()},
 		{"client id", p.GetClientId()},
+		{"client secret", yesOrNothing(p.GetHasClientSecret())},
+		{"domains", strings.Join(p.GetDomains(), ", ")},
+		{"trusts addresses", yesOrNothing(p.GetTrustEmail())},
+		{"default role", p.GetDefaultRole()},
 		{"scopes", strings.Join(p.GetScopes(), " ")},
 		{"parameters", formatPairs(p.GetParameters())},
 		{"console uses", consoleToken},
@@ -120,8 +126,17 @@ func printProvider(o *output.Printer, p *granaryv1.IdentityProvider, state *gran
 		{"roles", formatPairs(p.GetRoles())},
 		{"redirect uri", state.GetRedirectUri()},
 		{"sign in at", signInURL},
+		{"scim url", state.GetScimUrl()},
 		{"updated", output.Time(p.GetUpdateTime())},
 	})
+}
+
+// yesOrNothing leaves out the line of a setting that is off.
+func yesOrNothing(isSet bool) string {
+	if isSet {
+		return "yes"
+	}
+	return ""
 }
 
 func formatPairs(pairs map[string]string) string {

@@ -156,7 +156,7 @@ type WhoAmIResponse struct {
 	GroupsIncomplete bool `protobuf:"varint,51,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
 	// The member that the caller is, if any: members/{email}.
 	Member string `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
-	// The credential is a session of SessionService, and not a token of single sign-on.
+	// The credential is a session that began with a password, and not with single sign-on.
 	PasswordSession bool `protobuf:"varint,91,opt,name=password_session,json=passwordSession,proto3" json:"password_session,omitempty"`
 	// The server has an LLM, so AskService.Ask can generate answers. False for a public key
 	// without a chat budget.

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// The settings of an OpenID Connect provider. None of them is a secret. A claim is named at the top
-// level, such as `roles`, or by a JSON pointer, such as `/realm_access/roles`.
+// The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
+// by a JSON pointer, such as `/realm_access/roles`.
 type IdentityProvider struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The exact `iss` claim of its tokens. It must be an HTTPS URL that passes the same address guard as
@@ -36,9 +36,9 @@ type IdentityProvider struct {
 	Audience string `protobuf:"bytes,2,opt,name=audience,proto3" json:"audience,omitempty"`
 	// The label of the console's sign-in button. Default: the issuer's host.
 	DisplayName string `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// The console's public OAuth client at the provider. Without it, only the API accepts the provider.
+	// The console's OAuth client at the provider. Without it, only the API accepts the provider.
 	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// The scopes that the console requests in addition to `openid`. Default: `email`.
+	// The scopes that the console requests in addition to `openid`. Default: those of the preset, or `email`.
 	Scopes []string `protobuf:"bytes,5,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	// Further parameters of the console's authorization request, such as `audience`.
 	Parameters map[string]string `protobuf:"bytes,6,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -57,7 +57,24 @@ type IdentityProvider struct {
 	// What the discovery document said when the provider was set. Output only, and unset without client_id.
 	Endpoints *IdentityProviderEndpoints `protobuf:"bytes,13,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
 	// When the settings last changed. Output only.
-	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// `google`, `entra`, `okta`, or `oidc` for any other provider. With a preset, the server performs the
+	// sign-in, records the person as a member, and starts a session. Without one, the browser gets the
+	// provider's token and sends it with each call.
+	Preset string `protobuf:"bytes,15,opt,name=preset,proto3" json:"preset,omitempty"`
+	// The secret of client_id. It needs a preset, and is never returned.
+	ClientSecret string `protobuf:"bytes,16,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`
+	// A client secret is stored. In a request without client_secret, this keeps the stored one, provided
+	// that issuer and client_id stay the same.
+	HasClientSecret bool `protobuf:"varint,17,opt,name=has_client_secret,json=hasClientSecret,proto3" json:"has_client_secret,omitempty"`
+	// Treats an email address as verified unless the provider says that it is not. Set it only if users
+	// cannot choose their own address at the provider.
+	TrustEmail bool `protobuf:"varint,18,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`
+	// Admits only people of these email domains. Google requires one, and must manage the account for it.
+	Domains []string `protobuf:"bytes,19,rep,name=domains,proto3" json:"domains,omitempty"`
+	// The role that a person gets as their first sign-in makes them a member. Without it, only members
+	// and people with a role from `roles` or a role binding can sign in. It needs a preset.
+	DefaultRole   string `protobuf:"bytes,20,opt,name=default_role,json=defaultRole,proto3" json:"default_role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -190,7 +207,49 @@ func (x *IdentityProvider) GetUpdateTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// The addresses that a browser needs to sign in at a provider.
+func (x *IdentityProvider) GetPreset() string {
+	if x != nil {
+		return x.Preset
+	}
+	return ""
+}
+
+func (x *IdentityProvider) GetClientSecret() string {
+	if x != nil {
+		return x.ClientSecret
+	}
+	return ""
+}
+
+func (x *IdentityProvider) GetHasClientSecret() bool {
+	if x != nil {
+		return x.HasClientSecret
+	}
+	return false
+}
+
+func (x *IdentityProvider) GetTrustEmail() bool {
+	if x != nil {
+		return x.TrustEmail
+	}
+	return false
+}
+
+func (x *IdentityProvider) GetDomains() []string {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetDefaultRole() string {
+	if x != nil {
+		return x.DefaultRole
+	}
+	return ""
+}
+
+// The addresses that a sign-in needs at a provider.
 type IdentityProviderEndpoints struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Authorization string                 `protobuf:"bytes,1,opt,name=authorization,proto3" json:"authorization,omitempty"`
@@ -202,7 +261,11 @@ type IdentityProviderEndpoints struct {
 	// The algorithms with which the provider signs ID tokens.
 	IdTokenAlgorithms []string `protobuf:"bytes,5,rep,name=id_token_algorithms,json=idTokenAlgorithms,proto3" json:"id_token_algorithms,omitempty"`
 	// Whether authorization responses name the issuer (RFC 9207).
-	SendsIssuer   bool `protobuf:"varint,6,opt,name=sends_issuer,json=sendsIssuer,proto3" json:"sends_issuer,omitempty"`
+	SendsIssuer bool `protobuf:"varint,6,opt,name=sends_issuer,json=sendsIssuer,proto3" json:"sends_issuer,omitempty"`
+	// Empty if the provider has none, and without a preset.
+	Userinfo string `protobuf:"bytes,7,opt,name=userinfo,proto3" json:"userinfo,omitempty"`
+	// The scopes of the preset that the provider supports.
+	DefaultScopes []string `protobuf:"bytes,8,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,6 +342,20 @@ func (x *IdentityProviderEndpoints) GetSendsIssuer() bool {
 	return false
 }
 
+func (x *IdentityProviderEndpoints) GetUserinfo() string {
+	if x != nil {
+		return x.Userinfo
+	}
+	return ""
+}
+
+func (x *IdentityProviderEndpoints) GetDefaultScopes() []string {
+	if x != nil {
+		return x.DefaultScopes
+	}
+	return nil
+}
+
 // The request of GetIdentityProvider.
 type GetIdentityProviderRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -328,7 +405,9 @@ type GetIdentityProviderResponse struct {
 	// The address at which the tenant's users sign in to the console.
 	SignInUrl string `protobuf:"bytes,4,opt,name=sign_in_url,json=signInUrl,proto3" json:"sign_in_url,omitempty"`
 	// Whether the operator forbids tenants' own providers. If so, identity_provider is not used.
-	Forbidden     bool `protobuf:"varint,5,opt,name=forbidden,proto3" json:"forbidden,omitempty"`
+	Forbidden bool `protobuf:"varint,5,opt,name=forbidden,proto3" json:"forbidden,omitempty"`
+	// The address that the provider needs for provisioning with SCIM.
+	ScimUrl       string `protobuf:"bytes,6,opt,name=scim_url,json=scimUrl,proto3" json:"scim_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +475,13 @@ func (x *GetIdentityProviderResponse) GetForbidden() bool {
 		return x.Forbidden
 	}
 	return false
+}
+
+func (x *GetIdentityProviderResponse) GetScimUrl() string {
+	if x != nil {
+		return x.ScimUrl
+	}
+	return ""
 }
 
 // The request of SetIdentityProvider.
@@ -544,12 +630,267 @@ func (x *DeleteIdentityProviderRequest) GetRequestId() string {
 	return ""
 }
 
+// The request of BeginTestSignIn.
+type BeginTestSignInRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The settings to test, with a preset.
+	IdentityProvider *IdentityProvider `protobuf:"bytes,1,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *BeginTestSignInRequest) Reset() {
+	*x = BeginTestSignInRequest{}
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginTestSignInRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginTestSignInRequest) ProtoMessage() {}
+
+func (x *BeginTestSignInRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginTestSignInRequest.ProtoReflect.Descriptor instead.
+func (*BeginTestSignInRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *BeginTestSignInRequest) GetIdentityProvider() *IdentityProvider {
+	if x != nil {
+		return x.IdentityProvider
+	}
+	return nil
+}
+
+// The response of BeginTestSignIn.
+type BeginTestSignInResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The provider's sign-in page. Its parameter `state` starts with `test.`.
+	AuthorizationUrl string `protobuf:"bytes,1,opt,name=authorization_url,json=authorizationUrl,proto3" json:"authorization_url,omitempty"`
+	// For FinishTestSignIn, within 15 minutes.
+	Attempt       string `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginTestSignInResponse) Reset() {
+	*x = BeginTestSignInResponse{}
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginTestSignInResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginTestSignInResponse) ProtoMessage() {}
+
+func (x *BeginTestSignInResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginTestSignInResponse.ProtoReflect.Descriptor instead.
+func (*BeginTestSignInResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BeginTestSignInResponse) GetAuthorizationUrl() string {
+	if x != nil {
+		return x.AuthorizationUrl
+	}
+	return ""
+}
+
+func (x *BeginTestSignInResponse) GetAttempt() string {
+	if x != nil {
+		return x.Attempt
+	}
+	return ""
+}
+
+// The request of FinishTestSignIn.
+type FinishTestSignInRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Attempt string                 `protobuf:"bytes,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The whole address to which the provider sent the browser back.
+	CallbackUrl   string `protobuf:"bytes,2,opt,name=callback_url,json=callbackUrl,proto3" json:"callback_url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishTestSignInRequest) Reset() {
+	*x = FinishTestSignInRequest{}
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishTestSignInRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishTestSignInRequest) ProtoMessage() {}
+
+func (x *FinishTestSignInRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishTestSignInRequest.ProtoReflect.Descriptor instead.
+func (*FinishTestSignInRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *FinishTestSignInRequest) GetAttempt() string {
+	if x != nil {
+		return x.Attempt
+	}
+	return ""
+}
+
+func (x *FinishTestSignInRequest) GetCallbackUrl() string {
+	if x != nil {
+		return x.CallbackUrl
+	}
+	return ""
+}
+
+// The response of FinishTestSignIn.
+type FinishTestSignInResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the provider stated about the person, with each value in JSON.
+	Claims map[string]string `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Why the person could not sign in. Empty if they could.
+	Rejection string `protobuf:"bytes,2,opt,name=rejection,proto3" json:"rejection,omitempty"`
+	// The address of the member whom they would be.
+	Member string `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// The sign-in would add that member.
+	IsNewMember bool `protobuf:"varint,4,opt,name=is_new_member,json=isNewMember,proto3" json:"is_new_member,omitempty"`
+	// The roles that they would have.
+	Grants []*AccessGrant `protobuf:"bytes,5,rep,name=grants,proto3" json:"grants,omitempty"`
+	// What access rules would match them by.
+	Principals []string `protobuf:"bytes,6,rep,name=principals,proto3" json:"principals,omitempty"`
+	// What to correct at the provider, such as a missing refresh token.
+	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishTestSignInResponse) Reset() {
+	*x = FinishTestSignInResponse{}
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishTestSignInResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishTestSignInResponse) ProtoMessage() {}
+
+func (x *FinishTestSignInResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishTestSignInResponse.ProtoReflect.Descriptor instead.
+func (*FinishTestSignInResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FinishTestSignInResponse) GetClaims() map[string]string {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *FinishTestSignInResponse) GetRejection() string {
+	if x != nil {
+		return x.Rejection
+	}
+	return ""
+}
+
+func (x *FinishTestSignInResponse) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *FinishTestSignInResponse) GetIsNewMember() bool {
+	if x != nil {
+		return x.IsNewMember
+	}
+	return false
+}
+
+func (x *FinishTestSignInResponse) GetGrants() []*AccessGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *FinishTestSignInResponse) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
+func (x *FinishTestSignInResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_granary_v1_identity_provider_proto protoreflect.FileDescriptor
 
 const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\n" +
 	"\"granary/v1/identity_provider.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x84\a\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xa5\t\n" +
 	"\x10IdentityProvider\x12\"\n" +
 	"\x06issuer\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\bR\x06issuer\x12.\n" +
@@ -572,14 +913,21 @@ const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\x05roles\x18\f \x03(\v2'.granary.v1.IdentityProvider.RolesEntryB\x17\xbaH\x14\x9a\x01\x11\x10 \"\ar\x05\x10\x01\x18\x80\x02*\x04r\x02\x18\x10R\x05roles\x12C\n" +
 	"\tendpoints\x18\r \x01(\v2%.granary.v1.IdentityProviderEndpointsR\tendpoints\x12;\n" +
 	"\vupdate_time\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTime\x1a=\n" +
+	"updateTime\x12:\n" +
+	"\x06preset\x18\x0f \x01(\tB\"\xbaH\x1fr\x1dR\x00R\x06googleR\x05entraR\x04oktaR\x04oidcR\x06preset\x120\n" +
+	"\rclient_secret\x18\x10 \x01(\tB\v\xbaH\x05r\x03\x18\x80\b\x80\x01\x01R\fclientSecret\x12*\n" +
+	"\x11has_client_secret\x18\x11 \x01(\bR\x0fhasClientSecret\x12\x1f\n" +
+	"\vtrust_email\x18\x12 \x01(\bR\n" +
+	"trustEmail\x12(\n" +
+	"\adomains\x18\x13 \x03(\tB\x0e\xbaH\v\x92\x01\b\x10 \"\x04r\x02h\x01R\adomains\x12:\n" +
+	"\fdefault_role\x18\x14 \x01(\tB\x17\xbaH\x14r\x12R\x00R\x06viewerR\x06editorR\vdefaultRole\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
 	"\n" +
 	"RolesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x02\n" +
 	"\x19IdentityProviderEndpoints\x12$\n" +
 	"\rauthorization\x18\x01 \x01(\tR\rauthorization\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x1e\n" +
@@ -589,14 +937,17 @@ const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\vend_session\x18\x04 \x01(\tR\n" +
 	"endSession\x12.\n" +
 	"\x13id_token_algorithms\x18\x05 \x03(\tR\x11idTokenAlgorithms\x12!\n" +
-	"\fsends_issuer\x18\x06 \x01(\bR\vsendsIssuer\"\x1c\n" +
-	"\x1aGetIdentityProviderRequest\"\xf2\x01\n" +
+	"\fsends_issuer\x18\x06 \x01(\bR\vsendsIssuer\x12\x1a\n" +
+	"\buserinfo\x18\a \x01(\tR\buserinfo\x12%\n" +
+	"\x0edefault_scopes\x18\b \x03(\tR\rdefaultScopes\"\x1c\n" +
+	"\x1aGetIdentityProviderRequest\"\x8d\x02\n" +
 	"\x1bGetIdentityProviderResponse\x12I\n" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\x12!\n" +
 	"\fredirect_uri\x18\x02 \x01(\tR\vredirectUri\x12'\n" +
 	"\x0ftenant_audience\x18\x03 \x01(\tR\x0etenantAudience\x12\x1e\n" +
 	"\vsign_in_url\x18\x04 \x01(\tR\tsignInUrl\x12\x1c\n" +
-	"\tforbidden\x18\x05 \x01(\bR\tforbidden\"\x98\x01\n" +
+	"\tforbidden\x18\x05 \x01(\bR\tforbidden\x12\x19\n" +
+	"\bscim_url\x18\x06 \x01(\tR\ascimUrl\"\x98\x01\n" +
 	"\x1aSetIdentityProviderRequest\x12Q\n" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderB\x06\xbaH\x03\xc8\x01\x01R\x10identityProvider\x12'\n" +
 	"\n" +
@@ -605,11 +956,34 @@ const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\"H\n" +
 	"\x1dDeleteIdentityProviderRequest\x12'\n" +
 	"\n" +
-	"request_id\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xed\x02\n" +
+	"request_id\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"k\n" +
+	"\x16BeginTestSignInRequest\x12Q\n" +
+	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderB\x06\xbaH\x03\xc8\x01\x01R\x10identityProvider\"j\n" +
+	"\x17BeginTestSignInResponse\x120\n" +
+	"\x11authorization_url\x18\x01 \x01(\tB\x03\x80\x01\x01R\x10authorizationUrl\x12\x1d\n" +
+	"\aattempt\x18\x02 \x01(\tB\x03\x80\x01\x01R\aattempt\"v\n" +
+	"\x17FinishTestSignInRequest\x12(\n" +
+	"\aattempt\x18\x01 \x01(\tB\x0e\xbaH\br\x06\x10\x01(\x80\x80\b\x80\x01\x01R\aattempt\x121\n" +
+	"\fcallback_url\x18\x02 \x01(\tB\x0e\xbaH\br\x06\x10\x01(\x80\x80\x01\x80\x01\x01R\vcallbackUrl\"\xe6\x02\n" +
+	"\x18FinishTestSignInResponse\x12H\n" +
+	"\x06claims\x18\x01 \x03(\v20.granary.v1.FinishTestSignInResponse.ClaimsEntryR\x06claims\x12\x1c\n" +
+	"\trejection\x18\x02 \x01(\tR\trejection\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\tR\x06member\x12\"\n" +
+	"\ris_new_member\x18\x04 \x01(\bR\visNewMember\x12/\n" +
+	"\x06grants\x18\x05 \x03(\v2\x17.granary.v1.AccessGrantR\x06grants\x12\x1e\n" +
+	"\n" +
+	"principals\x18\x06 \x03(\tR\n" +
+	"principals\x12\x1a\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\x1a9\n" +
+	"\vClaimsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xbc\x04\n" +
 	"\x17IdentityProviderService\x12s\n" +
 	"\x13GetIdentityProvider\x12&.granary.v1.GetIdentityProviderRequest\x1a'.granary.v1.GetIdentityProviderResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12s\n" +
 	"\x13SetIdentityProvider\x12&.granary.v1.SetIdentityProviderRequest\x1a'.granary.v1.SetIdentityProviderResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12h\n" +
-	"\x16DeleteIdentityProvider\x12).granary.v1.DeleteIdentityProviderRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x16DeleteIdentityProvider\x12).granary.v1.DeleteIdentityProviderRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12d\n" +
+	"\x0fBeginTestSignIn\x12\".granary.v1.BeginTestSignInRequest\x1a#.granary.v1.BeginTestSignInResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12g\n" +
+	"\x10FinishTestSignIn\x12#.granary.v1.FinishTestSignInRequest\x1a$.granary.v1.FinishTestSignInResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_identity_provider_proto_rawDescOnce sync.Once
@@ -623,7 +997,7 @@ func file_granary_v1_identity_provider_proto_rawDescGZIP() []byte {
 	return file_granary_v1_identity_provider_proto_rawDescData
 }
 
-var file_granary_v1_identity_provider_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_granary_v1_identity_provider_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_granary_v1_identity_provider_proto_goTypes = []any{
 	(*IdentityProvider)(nil),              // 0: granary.v1.IdentityProvider
 	(*IdentityProviderEndpoints)(nil),     // 1: granary.v1.IdentityProviderEndpoints
@@ -632,30 +1006,43 @@ var file_granary_v1_identity_provider_proto_goTypes = []any{
 	(*SetIdentityProviderRequest)(nil),    // 4: granary.v1.SetIdentityProviderRequest
 	(*SetIdentityProviderResponse)(nil),   // 5: granary.v1.SetIdentityProviderResponse
 	(*DeleteIdentityProviderRequest)(nil), // 6: granary.v1.DeleteIdentityProviderRequest
-	nil,                                   // 7: granary.v1.IdentityProvider.ParametersEntry
-	nil,                                   // 8: granary.v1.IdentityProvider.RolesEntry
-	(*timestamppb.Timestamp)(nil),         // 9: google.protobuf.Timestamp
-	(*emptypb.Empty)(nil),                 // 10: google.protobuf.Empty
+	(*BeginTestSignInRequest)(nil),        // 7: granary.v1.BeginTestSignInRequest
+	(*BeginTestSignInResponse)(nil),       // 8: granary.v1.BeginTestSignInResponse
+	(*FinishTestSignInRequest)(nil),       // 9: granary.v1.FinishTestSignInRequest
+	(*FinishTestSignInResponse)(nil),      // 10: granary.v1.FinishTestSignInResponse
+	nil,                                   // 11: granary.v1.IdentityProvider.ParametersEntry
+	nil,                                   // 12: granary.v1.IdentityProvider.RolesEntry
+	nil,                                   // 13: granary.v1.FinishTestSignInResponse.ClaimsEntry
+	(*timestamppb.Timestamp)(nil),         // 14: google.protobuf.Timestamp
+	(*AccessGrant)(nil),                   // 15: granary.v1.AccessGrant
+	(*emptypb.Empty)(nil),                 // 16: google.protobuf.Empty
 }
 var file_granary_v1_identity_provider_proto_depIdxs = []int32{
-	7,  // 0: granary.v1.IdentityProvider.parameters:type_name -> granary.v1.IdentityProvider.ParametersEntry
-	8,  // 1: granary.v1.IdentityProvider.roles:type_name -> granary.v1.IdentityProvider.RolesEntry
+	11, // 0: granary.v1.IdentityProvider.parameters:type_name -> granary.v1.IdentityProvider.ParametersEntry
+	12, // 1: granary.v1.IdentityProvider.roles:type_name -> granary.v1.IdentityProvider.RolesEntry
 	1,  // 2: granary.v1.IdentityProvider.endpoints:type_name -> granary.v1.IdentityProviderEndpoints
-	9,  // 3: granary.v1.IdentityProvider.update_time:type_name -> google.protobuf.Timestamp
+	14, // 3: granary.v1.IdentityProvider.update_time:type_name -> google.protobuf.Timestamp
 	0,  // 4: granary.v1.GetIdentityProviderResponse.identity_provider:type_name -> granary.v1.IdentityProvider
 	0,  // 5: granary.v1.SetIdentityProviderRequest.identity_provider:type_name -> granary.v1.IdentityProvider
 	0,  // 6: granary.v1.SetIdentityProviderResponse.identity_provider:type_name -> granary.v1.IdentityProvider
-	2,  // 7: granary.v1.IdentityProviderService.GetIdentityProvider:input_type -> granary.v1.GetIdentityProviderRequest
-	4,  // 8: granary.v1.IdentityProviderService.SetIdentityProvider:input_type -> granary.v1.SetIdentityProviderRequest
-	6,  // 9: granary.v1.IdentityProviderService.DeleteIdentityProvider:input_type -> granary.v1.DeleteIdentityProviderRequest
-	3,  // 10: granary.v1.IdentityProviderService.GetIdentityProvider:output_type -> granary.v1.GetIdentityProviderResponse
-	5,  // 11: granary.v1.IdentityProviderService.SetIdentityProvider:output_type -> granary.v1.SetIdentityProviderResponse
-	10, // 12: granary.v1.IdentityProviderService.DeleteIdentityProvider:output_type -> google.protobuf.Empty
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	0,  // 7: granary.v1.BeginTestSignInRequest.identity_provider:type_name -> granary.v1.IdentityProvider
+	13, // 8: granary.v1.FinishTestSignInResponse.claims:type_name -> granary.v1.FinishTestSignInResponse.ClaimsEntry
+	15, // 9: granary.v1.FinishTestSignInResponse.grants:type_name -> granary.v1.AccessGrant
+	2,  // 10: granary.v1.IdentityProviderService.GetIdentityProvider:input_type -> granary.v1.GetIdentityProviderRequest
+	4,  // 11: granary.v1.IdentityProviderService.SetIdentityProvider:input_type -> granary.v1.SetIdentityProviderRequest
+	6,  // 12: granary.v1.IdentityProviderService.DeleteIdentityProvider:input_type -> granary.v1.DeleteIdentityProviderRequest
+	7,  // 13: granary.v1.IdentityProviderService.BeginTestSignIn:input_type -> granary.v1.BeginTestSignInRequest
+	9,  // 14: granary.v1.IdentityProviderService.FinishTestSignIn:input_type -> granary.v1.FinishTestSignInRequest
+	3,  // 15: granary.v1.IdentityProviderService.GetIdentityProvider:output_type -> granary.v1.GetIdentityProviderResponse
+	5,  // 16: granary.v1.IdentityProviderService.SetIdentityProvider:output_type -> granary.v1.SetIdentityProviderResponse
+	16, // 17: granary.v1.IdentityProviderService.DeleteIdentityProvider:output_type -> google.protobuf.Empty
+	8,  // 18: granary.v1.IdentityProviderService.BeginTestSignIn:output_type -> granary.v1.BeginTestSignInResponse
+	10, // 19: granary.v1.IdentityProviderService.FinishTestSignIn:output_type -> granary.v1.FinishTestSignInResponse
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_identity_provider_proto_init() }
@@ -663,6 +1050,7 @@ func file_granary_v1_identity_provider_proto_init() {
 	if File_granary_v1_identity_provider_proto != nil {
 		return
 	}
+	file_granary_v1_access_proto_init()
 	file_granary_v1_permission_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -670,7 +1058,7 @@ func file_granary_v1_identity_provider_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_identity_provider_proto_rawDesc), len(file_granary_v1_identity_provider_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,7 +31,7 @@ type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: members/{email}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// In lower case. It is the member's subject, and their user id in access rules.
+	// In lower case. Role bindings, groups and access rules name the member by it.
 	Email string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
 	// The role bindings of the address. Roles of groups are not listed.
 	Grants []*AccessGrant `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
@@ -44,14 +44,27 @@ type Member struct {
 	HasPassword bool `protobuf:"varint,7,opt,name=has_password,json=hasPassword,proto3" json:"has_password,omitempty"`
 	// When the member's invitation or reset link expires. Unset if they have no valid link.
 	InvitationExpireTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=invitation_expire_time,json=invitationExpireTime,proto3" json:"invitation_expire_time,omitempty"`
-	// When the member last signed in with a password.
+	// When the member last started a session.
 	LastSignInTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=last_sign_in_time,json=lastSignInTime,proto3" json:"last_sign_in_time,omitempty"`
 	// The names of the API keys that the member created, directly or with another of these keys.
 	ApiKeys []string `protobuf:"bytes,20,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
 	// The member has set up an authenticator app.
 	HasSecondFactor bool `protobuf:"varint,1140,opt,name=has_second_factor,json=hasSecondFactor,proto3" json:"has_second_factor,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The member's subject, as in the audit log. It never changes. It is their first address, with a
+	// suffix such as #2 if that is another member's subject.
+	Subject string `protobuf:"bytes,21,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The member's accounts at identity providers.
+	Identities []*MemberIdentity `protobuf:"bytes,22,rep,name=identities,proto3" json:"identities,omitempty"`
+	// Rules that deny one of these addresses still apply to the member.
+	FormerEmails []string `protobuf:"bytes,23,rep,name=former_emails,json=formerEmails,proto3" json:"former_emails,omitempty"`
+	// The member cannot sign in or use a token, and keeps their roles and conversations.
+	Deactivated bool `protobuf:"varint,24,opt,name=deactivated,proto3" json:"deactivated,omitempty"`
+	// The identity provider maintains the member with SCIM.
+	Provisioned bool `protobuf:"varint,25,opt,name=provisioned,proto3" json:"provisioned,omitempty"`
+	// The names of the groups into which it has put them directly.
+	ProvisionedGroups []string `protobuf:"bytes,26,rep,name=provisioned_groups,json=provisionedGroups,proto3" json:"provisioned_groups,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -161,6 +174,139 @@ func (x *Member) GetHasSecondFactor() bool {
 	return false
 }
 
+func (x *Member) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Member) GetIdentities() []*MemberIdentity {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *Member) GetFormerEmails() []string {
+	if x != nil {
+		return x.FormerEmails
+	}
+	return nil
+}
+
+func (x *Member) GetDeactivated() bool {
+	if x != nil {
+		return x.Deactivated
+	}
+	return false
+}
+
+func (x *Member) GetProvisioned() bool {
+	if x != nil {
+		return x.Provisioned
+	}
+	return false
+}
+
+func (x *Member) GetProvisionedGroups() []string {
+	if x != nil {
+		return x.ProvisionedGroups
+	}
+	return nil
+}
+
+// A member's account at an identity provider.
+type MemberIdentity struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Issuer string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// The subject of its tokens. Empty after RelinkMembers, until the next sign-in.
+	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The groups that the provider last stated. Rules that deny them always apply.
+	Groups []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	// The provider left out some groups, so every rule that denies a group applies.
+	GroupsIncomplete bool `protobuf:"varint,4,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
+	// The roles that the provider's roles are mapped to.
+	Roles []string `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`
+	// Until when the groups and roles give access without another word from the provider. Unset if they
+	// give access only with the provider's token.
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberIdentity) Reset() {
+	*x = MemberIdentity{}
+	mi := &file_granary_v1_member_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberIdentity) ProtoMessage() {}
+
+func (x *MemberIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberIdentity.ProtoReflect.Descriptor instead.
+func (*MemberIdentity) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MemberIdentity) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *MemberIdentity) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *MemberIdentity) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *MemberIdentity) GetGroupsIncomplete() bool {
+	if x != nil {
+		return x.GroupsIncomplete
+	}
+	return false
+}
+
+func (x *MemberIdentity) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *MemberIdentity) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
 // A link with which a member sets their password. It works once. It also stops working if the API
 // key or the member that issued it loses the admin role.
 type Invitation struct {
@@ -176,7 +322,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_granary_v1_member_proto_msgTypes[1]
+	mi := &file_granary_v1_member_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +334,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[1]
+	mi := &file_granary_v1_member_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +347,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{1}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Invitation) GetUrl() string {
@@ -238,7 +384,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_granary_v1_member_proto_msgTypes[2]
+	mi := &file_granary_v1_member_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +396,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[2]
+	mi := &file_granary_v1_member_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +409,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Session) GetToken() string {
@@ -300,7 +446,7 @@ type CreateMemberRequest struct {
 
 func (x *CreateMemberRequest) Reset() {
 	*x = CreateMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[3]
+	mi := &file_granary_v1_member_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +458,7 @@ func (x *CreateMemberRequest) String() string {
 func (*CreateMemberRequest) ProtoMessage() {}
 
 func (x *CreateMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[3]
+	mi := &file_granary_v1_member_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +471,7 @@ func (x *CreateMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMemberRequest.ProtoReflect.Descriptor instead.
 func (*CreateMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CreateMemberRequest) GetEmail() string {
@@ -383,7 +529,7 @@ type CreateMemberResponse struct {
 
 func (x *CreateMemberResponse) Reset() {
 	*x = CreateMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[4]
+	mi := &file_granary_v1_member_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +541,7 @@ func (x *CreateMemberResponse) String() string {
 func (*CreateMemberResponse) ProtoMessage() {}
 
 func (x *CreateMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[4]
+	mi := &file_granary_v1_member_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +554,7 @@ func (x *CreateMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMemberResponse.ProtoReflect.Descriptor instead.
 func (*CreateMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CreateMemberResponse) GetMember() *Member {
@@ -448,7 +594,7 @@ type BatchCreateMembersRequest struct {
 
 func (x *BatchCreateMembersRequest) Reset() {
 	*x = BatchCreateMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +606,7 @@ func (x *BatchCreateMembersRequest) String() string {
 func (*BatchCreateMembersRequest) ProtoMessage() {}
 
 func (x *BatchCreateMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +619,7 @@ func (x *BatchCreateMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateMembersRequest.ProtoReflect.Descriptor instead.
 func (*BatchCreateMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BatchCreateMembersRequest) GetList() string {
@@ -522,7 +668,7 @@ type BatchCreateMembersResponse struct {
 
 func (x *BatchCreateMembersResponse) Reset() {
 	*x = BatchCreateMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +680,7 @@ func (x *BatchCreateMembersResponse) String() string {
 func (*BatchCreateMembersResponse) ProtoMessage() {}
 
 func (x *BatchCreateMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +693,7 @@ func (x *BatchCreateMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateMembersResponse.ProtoReflect.Descriptor instead.
 func (*BatchCreateMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BatchCreateMembersResponse) GetAdded() []*CreateMemberResponse {
@@ -577,7 +723,7 @@ type SkippedEntry struct {
 
 func (x *SkippedEntry) Reset() {
 	*x = SkippedEntry{}
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +735,7 @@ func (x *SkippedEntry) String() string {
 func (*SkippedEntry) ProtoMessage() {}
 
 func (x *SkippedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +748,7 @@ func (x *SkippedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkippedEntry.ProtoReflect.Descriptor instead.
 func (*SkippedEntry) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SkippedEntry) GetText() string {
@@ -636,7 +782,7 @@ type GetMemberRequest struct {
 
 func (x *GetMemberRequest) Reset() {
 	*x = GetMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +794,7 @@ func (x *GetMemberRequest) String() string {
 func (*GetMemberRequest) ProtoMessage() {}
 
 func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +807,7 @@ func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberRequest.ProtoReflect.Descriptor instead.
 func (*GetMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetMemberRequest) GetName() string {
@@ -680,7 +826,7 @@ type GetMemberResponse struct {
 
 func (x *GetMemberResponse) Reset() {
 	*x = GetMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +838,7 @@ func (x *GetMemberResponse) String() string {
 func (*GetMemberResponse) ProtoMessage() {}
 
 func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +851,7 @@ func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberResponse.ProtoReflect.Descriptor instead.
 func (*GetMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetMemberResponse) GetMember() *Member {
@@ -729,7 +875,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +887,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +900,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListMembersRequest) GetPageSize() int32 {
@@ -789,7 +935,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +947,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +960,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -837,7 +983,8 @@ type UpdateMemberRequest struct {
 	Name   string         `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Grants []*AccessGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	Groups []string       `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The fields to change: groups, and one of grants, role and role_in_scopes.
+	// The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
+	// only deactivated.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -846,14 +993,18 @@ type UpdateMemberRequest struct {
 	// gets this role in each scope in which they have one.
 	Role string `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
 	// With either of those paths: the member sees all documents in those scopes.
-	AllDocuments  bool `protobuf:"varint,7,opt,name=all_documents,json=allDocuments,proto3" json:"all_documents,omitempty"`
+	AllDocuments bool `protobuf:"varint,7,opt,name=all_documents,json=allDocuments,proto3" json:"all_documents,omitempty"`
+	// The new address. The member keeps their roles, groups, sessions and conversations.
+	Email string `protobuf:"bytes,8,opt,name=email,proto3" json:"email,omitempty"`
+	// Deactivating a member ends their sessions and apps, and a warning lists their API keys.
+	Deactivated   bool `protobuf:"varint,9,opt,name=deactivated,proto3" json:"deactivated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateMemberRequest) Reset() {
 	*x = UpdateMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +1016,7 @@ func (x *UpdateMemberRequest) String() string {
 func (*UpdateMemberRequest) ProtoMessage() {}
 
 func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +1029,7 @@ func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberRequest.ProtoReflect.Descriptor instead.
 func (*UpdateMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateMemberRequest) GetName() string {
@@ -930,6 +1081,20 @@ func (x *UpdateMemberRequest) GetAllDocuments() bool {
 	return false
 }
 
+func (x *UpdateMemberRequest) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *UpdateMemberRequest) GetDeactivated() bool {
+	if x != nil {
+		return x.Deactivated
+	}
+	return false
+}
+
 type UpdateMemberResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Member *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
@@ -941,7 +1106,7 @@ type UpdateMemberResponse struct {
 
 func (x *UpdateMemberResponse) Reset() {
 	*x = UpdateMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1118,7 @@ func (x *UpdateMemberResponse) String() string {
 func (*UpdateMemberResponse) ProtoMessage() {}
 
 func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1131,7 @@ func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberResponse.ProtoReflect.Descriptor instead.
 func (*UpdateMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateMemberResponse) GetMember() *Member {
@@ -997,7 +1162,7 @@ type ResetMemberPasswordRequest struct {
 
 func (x *ResetMemberPasswordRequest) Reset() {
 	*x = ResetMemberPasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1174,7 @@ func (x *ResetMemberPasswordRequest) String() string {
 func (*ResetMemberPasswordRequest) ProtoMessage() {}
 
 func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1187,7 @@ func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordRequest.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetMemberPasswordRequest) GetName() string {
@@ -1056,7 +1221,7 @@ type ResetMemberPasswordResponse struct {
 
 func (x *ResetMemberPasswordResponse) Reset() {
 	*x = ResetMemberPasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1233,7 @@ func (x *ResetMemberPasswordResponse) String() string {
 func (*ResetMemberPasswordResponse) ProtoMessage() {}
 
 func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1246,7 @@ func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordResponse.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResetMemberPasswordResponse) GetMember() *Member {
@@ -1110,7 +1275,7 @@ type ResetMemberSecondFactorRequest struct {
 
 func (x *ResetMemberSecondFactorRequest) Reset() {
 	*x = ResetMemberSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1287,7 @@ func (x *ResetMemberSecondFactorRequest) String() string {
 func (*ResetMemberSecondFactorRequest) ProtoMessage() {}
 
 func (x *ResetMemberSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1300,7 @@ func (x *ResetMemberSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMemberSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetMemberSecondFactorRequest) GetName() string {
@@ -1161,7 +1326,7 @@ type ResetMemberSecondFactorResponse struct {
 
 func (x *ResetMemberSecondFactorResponse) Reset() {
 	*x = ResetMemberSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1338,7 @@ func (x *ResetMemberSecondFactorResponse) String() string {
 func (*ResetMemberSecondFactorResponse) ProtoMessage() {}
 
 func (x *ResetMemberSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1351,7 @@ func (x *ResetMemberSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMemberSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResetMemberSecondFactorResponse) GetMember() *Member {
@@ -1202,13 +1367,15 @@ type SignInPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A member without a second factor gets no session until they have set one up.
 	RequireSecondFactor bool `protobuf:"varint,1,opt,name=require_second_factor,json=requireSecondFactor,proto3" json:"require_second_factor,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// If it is unset in an update, it stays as it is.
+	Sso           *SsoPolicy `protobuf:"bytes,2,opt,name=sso,proto3" json:"sso,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignInPolicy) Reset() {
 	*x = SignInPolicy{}
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1387,7 @@ func (x *SignInPolicy) String() string {
 func (*SignInPolicy) ProtoMessage() {}
 
 func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1400,7 @@ func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicy.ProtoReflect.Descriptor instead.
 func (*SignInPolicy) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SignInPolicy) GetRequireSecondFactor() bool {
@@ -1241,6 +1408,216 @@ func (x *SignInPolicy) GetRequireSecondFactor() bool {
 		return x.RequireSecondFactor
 	}
 	return false
+}
+
+func (x *SignInPolicy) GetSso() *SsoPolicy {
+	if x != nil {
+		return x.Sso
+	}
+	return nil
+}
+
+// Whether members must use single sign-on.
+type SsoPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Passwords and invitation links stop working, and so do the sessions and apps that they started.
+	Required bool `protobuf:"varint,1,opt,name=required,proto3" json:"required,omitempty"`
+	// The addresses of the members whose password keeps working, such as an admin's for emergencies.
+	ExemptMembers []string `protobuf:"bytes,2,rep,name=exempt_members,json=exemptMembers,proto3" json:"exempt_members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SsoPolicy) Reset() {
+	*x = SsoPolicy{}
+	mi := &file_granary_v1_member_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SsoPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SsoPolicy) ProtoMessage() {}
+
+func (x *SsoPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SsoPolicy.ProtoReflect.Descriptor instead.
+func (*SsoPolicy) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *SsoPolicy) GetRequired() bool {
+	if x != nil {
+		return x.Required
+	}
+	return false
+}
+
+func (x *SsoPolicy) GetExemptMembers() []string {
+	if x != nil {
+		return x.ExemptMembers
+	}
+	return nil
+}
+
+type RelinkMembersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Members:
+	//
+	//	*RelinkMembersRequest_Name
+	//	*RelinkMembersRequest_All
+	Members isRelinkMembersRequest_Members `protobuf_oneof:"members"`
+	// Also forgets the groups that the providers stated. Otherwise rules that deny them keep applying
+	// until the next sign-in.
+	ForgetGroups bool `protobuf:"varint,3,opt,name=forget_groups,json=forgetGroups,proto3" json:"forget_groups,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelinkMembersRequest) Reset() {
+	*x = RelinkMembersRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelinkMembersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelinkMembersRequest) ProtoMessage() {}
+
+func (x *RelinkMembersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelinkMembersRequest.ProtoReflect.Descriptor instead.
+func (*RelinkMembersRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RelinkMembersRequest) GetMembers() isRelinkMembersRequest_Members {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *RelinkMembersRequest) GetName() string {
+	if x != nil {
+		if x, ok := x.Members.(*RelinkMembersRequest_Name); ok {
+			return x.Name
+		}
+	}
+	return ""
+}
+
+func (x *RelinkMembersRequest) GetAll() bool {
+	if x != nil {
+		if x, ok := x.Members.(*RelinkMembersRequest_All); ok {
+			return x.All
+		}
+	}
+	return false
+}
+
+func (x *RelinkMembersRequest) GetForgetGroups() bool {
+	if x != nil {
+		return x.ForgetGroups
+	}
+	return false
+}
+
+func (x *RelinkMembersRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type isRelinkMembersRequest_Members interface {
+	isRelinkMembersRequest_Members()
+}
+
+type RelinkMembersRequest_Name struct {
+	// One member. Format: members/{email} or {email}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3,oneof"`
+}
+
+type RelinkMembersRequest_All struct {
+	// All members.
+	All bool `protobuf:"varint,2,opt,name=all,proto3,oneof"`
+}
+
+func (*RelinkMembersRequest_Name) isRelinkMembersRequest_Members() {}
+
+func (*RelinkMembersRequest_All) isRelinkMembersRequest_Members() {}
+
+type RelinkMembersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of members who were unlinked.
+	Count         int32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelinkMembersResponse) Reset() {
+	*x = RelinkMembersResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelinkMembersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelinkMembersResponse) ProtoMessage() {}
+
+func (x *RelinkMembersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelinkMembersResponse.ProtoReflect.Descriptor instead.
+func (*RelinkMembersResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RelinkMembersResponse) GetCount() int32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
 }
 
 type GetSignInPolicyRequest struct {
@@ -1251,7 +1628,7 @@ type GetSignInPolicyRequest struct {
 
 func (x *GetSignInPolicyRequest) Reset() {
 	*x = GetSignInPolicyRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1640,7 @@ func (x *GetSignInPolicyRequest) String() string {
 func (*GetSignInPolicyRequest) ProtoMessage() {}
 
 func (x *GetSignInPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1653,7 @@ func (x *GetSignInPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSignInPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetSignInPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
 }
 
 type GetSignInPolicyResponse struct {
@@ -1288,7 +1665,7 @@ type GetSignInPolicyResponse struct {
 
 func (x *GetSignInPolicyResponse) Reset() {
 	*x = GetSignInPolicyResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1677,7 @@ func (x *GetSignInPolicyResponse) String() string {
 func (*GetSignInPolicyResponse) ProtoMessage() {}
 
 func (x *GetSignInPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1690,7 @@ func (x *GetSignInPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSignInPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetSignInPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetSignInPolicyResponse) GetPolicy() *SignInPolicy {
@@ -1334,7 +1711,7 @@ type UpdateSignInPolicyRequest struct {
 
 func (x *UpdateSignInPolicyRequest) Reset() {
 	*x = UpdateSignInPolicyRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1723,7 @@ func (x *UpdateSignInPolicyRequest) String() string {
 func (*UpdateSignInPolicyRequest) ProtoMessage() {}
 
 func (x *UpdateSignInPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1736,7 @@ func (x *UpdateSignInPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSignInPolicyRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSignInPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateSignInPolicyRequest) GetPolicy() *SignInPolicy {
@@ -1385,7 +1762,7 @@ type UpdateSignInPolicyResponse struct {
 
 func (x *UpdateSignInPolicyResponse) Reset() {
 	*x = UpdateSignInPolicyResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1774,7 @@ func (x *UpdateSignInPolicyResponse) String() string {
 func (*UpdateSignInPolicyResponse) ProtoMessage() {}
 
 func (x *UpdateSignInPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1787,7 @@ func (x *UpdateSignInPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSignInPolicyResponse.ProtoReflect.Descriptor instead.
 func (*UpdateSignInPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateSignInPolicyResponse) GetPolicy() *SignInPolicy {
@@ -1434,7 +1811,7 @@ type DeleteMemberRequest struct {
 
 func (x *DeleteMemberRequest) Reset() {
 	*x = DeleteMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1823,7 @@ func (x *DeleteMemberRequest) String() string {
 func (*DeleteMemberRequest) ProtoMessage() {}
 
 func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1836,7 @@ func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMemberRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteMemberRequest) GetName() string {
@@ -1498,7 +1875,7 @@ type SignInRequest struct {
 
 func (x *SignInRequest) Reset() {
 	*x = SignInRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1887,7 @@ func (x *SignInRequest) String() string {
 func (*SignInRequest) ProtoMessage() {}
 
 func (x *SignInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1900,7 @@ func (x *SignInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInRequest.ProtoReflect.Descriptor instead.
 func (*SignInRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SignInRequest) GetTenant() string {
@@ -1563,7 +1940,7 @@ type SignInResponse struct {
 
 func (x *SignInResponse) Reset() {
 	*x = SignInResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1952,7 @@ func (x *SignInResponse) String() string {
 func (*SignInResponse) ProtoMessage() {}
 
 func (x *SignInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1965,7 @@ func (x *SignInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInResponse.ProtoReflect.Descriptor instead.
 func (*SignInResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SignInResponse) GetSession() *Session {
@@ -1607,7 +1984,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1996,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +2009,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetInvitationRequest) GetToken() string {
@@ -1653,7 +2030,7 @@ type GetInvitationResponse struct {
 
 func (x *GetInvitationResponse) Reset() {
 	*x = GetInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[27]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +2042,7 @@ func (x *GetInvitationResponse) String() string {
 func (*GetInvitationResponse) ProtoMessage() {}
 
 func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[27]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +2055,7 @@ func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
 func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetInvitationResponse) GetTenant() string {
@@ -1710,7 +2087,7 @@ type AcceptInvitationRequest struct {
 
 func (x *AcceptInvitationRequest) Reset() {
 	*x = AcceptInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[28]
+	mi := &file_granary_v1_member_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +2099,7 @@ func (x *AcceptInvitationRequest) String() string {
 func (*AcceptInvitationRequest) ProtoMessage() {}
 
 func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[28]
+	mi := &file_granary_v1_member_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +2112,7 @@ func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AcceptInvitationRequest) GetToken() string {
@@ -1777,7 +2154,7 @@ type AcceptInvitationResponse struct {
 
 func (x *AcceptInvitationResponse) Reset() {
 	*x = AcceptInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[29]
+	mi := &file_granary_v1_member_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +2166,7 @@ func (x *AcceptInvitationResponse) String() string {
 func (*AcceptInvitationResponse) ProtoMessage() {}
 
 func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[29]
+	mi := &file_granary_v1_member_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +2179,7 @@ func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AcceptInvitationResponse) GetSession() *Session {
@@ -1836,7 +2213,7 @@ type ChangePasswordRequest struct {
 
 func (x *ChangePasswordRequest) Reset() {
 	*x = ChangePasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[30]
+	mi := &file_granary_v1_member_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2225,7 @@ func (x *ChangePasswordRequest) String() string {
 func (*ChangePasswordRequest) ProtoMessage() {}
 
 func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[30]
+	mi := &file_granary_v1_member_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2238,7 @@ func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordRequest.ProtoReflect.Descriptor instead.
 func (*ChangePasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangePasswordRequest) GetTenant() string {
@@ -1908,7 +2285,7 @@ type ChangePasswordResponse struct {
 
 func (x *ChangePasswordResponse) Reset() {
 	*x = ChangePasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[31]
+	mi := &file_granary_v1_member_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2297,7 @@ func (x *ChangePasswordResponse) String() string {
 func (*ChangePasswordResponse) ProtoMessage() {}
 
 func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[31]
+	mi := &file_granary_v1_member_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2310,7 @@ func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordResponse.ProtoReflect.Descriptor instead.
 func (*ChangePasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangePasswordResponse) GetSession() *Session {
@@ -1957,7 +2334,7 @@ type PrepareSecondFactorRequest struct {
 
 func (x *PrepareSecondFactorRequest) Reset() {
 	*x = PrepareSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[32]
+	mi := &file_granary_v1_member_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2346,7 @@ func (x *PrepareSecondFactorRequest) String() string {
 func (*PrepareSecondFactorRequest) ProtoMessage() {}
 
 func (x *PrepareSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[32]
+	mi := &file_granary_v1_member_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2359,7 @@ func (x *PrepareSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*PrepareSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PrepareSecondFactorRequest) GetTenant() string {
@@ -2030,7 +2407,7 @@ type PrepareSecondFactorResponse struct {
 
 func (x *PrepareSecondFactorResponse) Reset() {
 	*x = PrepareSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[33]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2419,7 @@ func (x *PrepareSecondFactorResponse) String() string {
 func (*PrepareSecondFactorResponse) ProtoMessage() {}
 
 func (x *PrepareSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[33]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2432,7 @@ func (x *PrepareSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*PrepareSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PrepareSecondFactorResponse) GetId() string {
@@ -2098,7 +2475,7 @@ type NewSecondFactor struct {
 
 func (x *NewSecondFactor) Reset() {
 	*x = NewSecondFactor{}
-	mi := &file_granary_v1_member_proto_msgTypes[34]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2487,7 @@ func (x *NewSecondFactor) String() string {
 func (*NewSecondFactor) ProtoMessage() {}
 
 func (x *NewSecondFactor) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[34]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2500,7 @@ func (x *NewSecondFactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewSecondFactor.ProtoReflect.Descriptor instead.
 func (*NewSecondFactor) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NewSecondFactor) GetId() string {
@@ -2160,7 +2537,7 @@ type ChangeSecondFactorRequest struct {
 
 func (x *ChangeSecondFactorRequest) Reset() {
 	*x = ChangeSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[35]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2549,7 @@ func (x *ChangeSecondFactorRequest) String() string {
 func (*ChangeSecondFactorRequest) ProtoMessage() {}
 
 func (x *ChangeSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[35]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2562,7 @@ func (x *ChangeSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangeSecondFactorRequest) GetTenant() string {
@@ -2286,7 +2663,7 @@ type ChangeSecondFactorResponse struct {
 
 func (x *ChangeSecondFactorResponse) Reset() {
 	*x = ChangeSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[36]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2675,7 @@ func (x *ChangeSecondFactorResponse) String() string {
 func (*ChangeSecondFactorResponse) ProtoMessage() {}
 
 func (x *ChangeSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[36]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2688,7 @@ func (x *ChangeSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangeSecondFactorResponse) GetSession() *Session {
@@ -2328,6 +2705,202 @@ func (x *ChangeSecondFactorResponse) GetRecoveryCodes() []string {
 	return nil
 }
 
+type BeginSingleSignOnRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the tenant, as in SignInRequest.
+	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginSingleSignOnRequest) Reset() {
+	*x = BeginSingleSignOnRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginSingleSignOnRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginSingleSignOnRequest) ProtoMessage() {}
+
+func (x *BeginSingleSignOnRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginSingleSignOnRequest.ProtoReflect.Descriptor instead.
+func (*BeginSingleSignOnRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *BeginSingleSignOnRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+type BeginSingleSignOnResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The provider's sign-in page.
+	AuthorizationUrl string `protobuf:"bytes,1,opt,name=authorization_url,json=authorizationUrl,proto3" json:"authorization_url,omitempty"`
+	// For FinishSingleSignOn, within 15 minutes. Keep it in the browser that signs in.
+	Attempt       string `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginSingleSignOnResponse) Reset() {
+	*x = BeginSingleSignOnResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginSingleSignOnResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginSingleSignOnResponse) ProtoMessage() {}
+
+func (x *BeginSingleSignOnResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginSingleSignOnResponse.ProtoReflect.Descriptor instead.
+func (*BeginSingleSignOnResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *BeginSingleSignOnResponse) GetAuthorizationUrl() string {
+	if x != nil {
+		return x.AuthorizationUrl
+	}
+	return ""
+}
+
+func (x *BeginSingleSignOnResponse) GetAttempt() string {
+	if x != nil {
+		return x.Attempt
+	}
+	return ""
+}
+
+type FinishSingleSignOnRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Attempt string                 `protobuf:"bytes,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The whole address to which the provider sent the browser back.
+	CallbackUrl   string `protobuf:"bytes,2,opt,name=callback_url,json=callbackUrl,proto3" json:"callback_url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishSingleSignOnRequest) Reset() {
+	*x = FinishSingleSignOnRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishSingleSignOnRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishSingleSignOnRequest) ProtoMessage() {}
+
+func (x *FinishSingleSignOnRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishSingleSignOnRequest.ProtoReflect.Descriptor instead.
+func (*FinishSingleSignOnRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *FinishSingleSignOnRequest) GetAttempt() string {
+	if x != nil {
+		return x.Attempt
+	}
+	return ""
+}
+
+func (x *FinishSingleSignOnRequest) GetCallbackUrl() string {
+	if x != nil {
+		return x.CallbackUrl
+	}
+	return ""
+}
+
+type FinishSingleSignOnResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishSingleSignOnResponse) Reset() {
+	*x = FinishSingleSignOnResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishSingleSignOnResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishSingleSignOnResponse) ProtoMessage() {}
+
+func (x *FinishSingleSignOnResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishSingleSignOnResponse.ProtoReflect.Descriptor instead.
+func (*FinishSingleSignOnResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *FinishSingleSignOnResponse) GetSession() *Session {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
 type SignOutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The session's token.
@@ -2338,7 +2911,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[37]
+	mi := &file_granary_v1_member_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2923,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[37]
+	mi := &file_granary_v1_member_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2936,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -2388,7 +2961,7 @@ type SourceAccount struct {
 
 func (x *SourceAccount) Reset() {
 	*x = SourceAccount{}
-	mi := &file_granary_v1_member_proto_msgTypes[38]
+	mi := &file_granary_v1_member_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2973,7 @@ func (x *SourceAccount) String() string {
 func (*SourceAccount) ProtoMessage() {}
 
 func (x *SourceAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[38]
+	mi := &file_granary_v1_member_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2986,7 @@ func (x *SourceAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceAccount.ProtoReflect.Descriptor instead.
 func (*SourceAccount) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SourceAccount) GetId() string {
@@ -2451,7 +3024,7 @@ type ListSourceAccountsRequest struct {
 
 func (x *ListSourceAccountsRequest) Reset() {
 	*x = ListSourceAccountsRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[39]
+	mi := &file_granary_v1_member_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +3036,7 @@ func (x *ListSourceAccountsRequest) String() string {
 func (*ListSourceAccountsRequest) ProtoMessage() {}
 
 func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[39]
+	mi := &file_granary_v1_member_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +3049,7 @@ func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListSourceAccountsRequest) GetPageSize() int32 {
@@ -2511,7 +3084,7 @@ type ListSourceAccountsResponse struct {
 
 func (x *ListSourceAccountsResponse) Reset() {
 	*x = ListSourceAccountsResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[40]
+	mi := &file_granary_v1_member_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +3096,7 @@ func (x *ListSourceAccountsResponse) String() string {
 func (*ListSourceAccountsResponse) ProtoMessage() {}
 
 func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[40]
+	mi := &file_granary_v1_member_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +3109,7 @@ func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListSourceAccountsResponse) GetAccounts() []*SourceAccount {
@@ -2568,7 +3141,7 @@ type LinkSourceAccountRequest struct {
 
 func (x *LinkSourceAccountRequest) Reset() {
 	*x = LinkSourceAccountRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[41]
+	mi := &file_granary_v1_member_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +3153,7 @@ func (x *LinkSourceAccountRequest) String() string {
 func (*LinkSourceAccountRequest) ProtoMessage() {}
 
 func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[41]
+	mi := &file_granary_v1_member_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +3166,7 @@ func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkSourceAccountRequest.ProtoReflect.Descriptor instead.
 func (*LinkSourceAccountRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LinkSourceAccountRequest) GetAccount() string {
@@ -2622,7 +3195,7 @@ var File_granary_v1_member_proto protoreflect.FileDescriptor
 const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/member.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xdb\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xc9\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12/\n" +
@@ -2636,7 +3209,23 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x16invitation_expire_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x14invitationExpireTime\x12E\n" +
 	"\x11last_sign_in_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x0elastSignInTime\x12\x19\n" +
 	"\bapi_keys\x18\x14 \x03(\tR\aapiKeys\x12+\n" +
-	"\x11has_second_factor\x18\xf4\b \x01(\bR\x0fhasSecondFactor\"{\n" +
+	"\x11has_second_factor\x18\xf4\b \x01(\bR\x0fhasSecondFactor\x12\x18\n" +
+	"\asubject\x18\x15 \x01(\tR\asubject\x12:\n" +
+	"\n" +
+	"identities\x18\x16 \x03(\v2\x1a.granary.v1.MemberIdentityR\n" +
+	"identities\x12#\n" +
+	"\rformer_emails\x18\x17 \x03(\tR\fformerEmails\x12 \n" +
+	"\vdeactivated\x18\x18 \x01(\bR\vdeactivated\x12 \n" +
+	"\vprovisioned\x18\x19 \x01(\bR\vprovisioned\x12-\n" +
+	"\x12provisioned_groups\x18\x1a \x03(\tR\x11provisionedGroups\"\xda\x01\n" +
+	"\x0eMemberIdentity\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\x12+\n" +
+	"\x11groups_incomplete\x18\x04 \x01(\bR\x10groupsIncomplete\x12\x14\n" +
+	"\x05roles\x18\x05 \x03(\tR\x05roles\x12;\n" +
+	"\vexpire_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\"{\n" +
 	"\n" +
 	"Invitation\x12\x15\n" +
 	"\x03url\x18\x01 \x01(\tB\x03\x80\x01\x01R\x03url\x12\x19\n" +
@@ -2688,7 +3277,7 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x05query\x18\xf4\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x05query\"k\n" +
 	"\x13ListMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.granary.v1.MemberR\amembers\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xc3\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x85\x03\n" +
 	"\x13UpdateMemberRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\x129\n" +
@@ -2699,7 +3288,9 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12\x1b\n" +
 	"\x04role\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18\x10R\x04role\x12#\n" +
-	"\rall_documents\x18\a \x01(\bR\fallDocuments\"^\n" +
+	"\rall_documents\x18\a \x01(\bR\fallDocuments\x12\x1e\n" +
+	"\x05email\x18\b \x01(\tB\b\xbaH\x05r\x03(\xfa\x01R\x05email\x12 \n" +
+	"\vdeactivated\x18\t \x01(\bR\vdeactivated\"^\n" +
 	"\x14UpdateMemberResponse\x12*\n" +
 	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xba\x01\n" +
@@ -2720,9 +3311,23 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
 	"\x1fResetMemberSecondFactorResponse\x12*\n" +
-	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"B\n" +
+	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"k\n" +
 	"\fSignInPolicy\x122\n" +
-	"\x15require_second_factor\x18\x01 \x01(\bR\x13requireSecondFactor\"\x18\n" +
+	"\x15require_second_factor\x18\x01 \x01(\bR\x13requireSecondFactor\x12'\n" +
+	"\x03sso\x18\x02 \x01(\v2\x15.granary.v1.SsoPolicyR\x03sso\"X\n" +
+	"\tSsoPolicy\x12\x1a\n" +
+	"\brequired\x18\x01 \x01(\bR\brequired\x12/\n" +
+	"\x0eexempt_members\x18\x02 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10dR\rexemptMembers\"\xb5\x01\n" +
+	"\x14RelinkMembersRequest\x12 \n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01(\x82\x02H\x00R\x04name\x12\x1b\n" +
+	"\x03all\x18\x02 \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x03all\x12#\n" +
+	"\rforget_groups\x18\x03 \x01(\bR\fforgetGroups\x12'\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestIdB\x10\n" +
+	"\amembers\x12\x05\xbaH\x02\b\x01\"-\n" +
+	"\x15RelinkMembersResponse\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x05R\x05count\"\x18\n" +
 	"\x16GetSignInPolicyRequest\"K\n" +
 	"\x17GetSignInPolicyResponse\x120\n" +
 	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyR\x06policy\"~\n" +
@@ -2797,7 +3402,17 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x06change\x12\x05\xbaH\x02\b\x01\"w\n" +
 	"\x1aChangeSecondFactorResponse\x12-\n" +
 	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\x12*\n" +
-	"\x0erecovery_codes\x18\x02 \x03(\tB\x03\x80\x01\x01R\rrecoveryCodes\"3\n" +
+	"\x0erecovery_codes\x18\x02 \x03(\tB\x03\x80\x01\x01R\rrecoveryCodes\";\n" +
+	"\x18BeginSingleSignOnRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\"l\n" +
+	"\x19BeginSingleSignOnResponse\x120\n" +
+	"\x11authorization_url\x18\x01 \x01(\tB\x03\x80\x01\x01R\x10authorizationUrl\x12\x1d\n" +
+	"\aattempt\x18\x02 \x01(\tB\x03\x80\x01\x01R\aattempt\"w\n" +
+	"\x19FinishSingleSignOnRequest\x12'\n" +
+	"\aattempt\x18\x01 \x01(\tB\r\xbaH\ar\x05\x10\x01(\x80 \x80\x01\x01R\aattempt\x121\n" +
+	"\fcallback_url\x18\x02 \x01(\tB\x0e\xbaH\br\x06\x10\x01(\x80\x80\x01\x80\x01\x01R\vcallbackUrl\"K\n" +
+	"\x1aFinishSingleSignOnResponse\x12-\n" +
+	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\"3\n" +
 	"\x0eSignOutRequest\x12!\n" +
 	"\x05token\x18\x01 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\x05token\"Z\n" +
 	"\rSourceAccount\x12\x0e\n" +
@@ -2818,7 +3433,8 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01(\x80\x02R\aaccount\x12 \n" +
 	"\x06member\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x88\x02R\x06member\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xed\t\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xcd\n" +
+	"\n" +
 	"\rMemberService\x12[\n" +
 	"\fCreateMember\x12\x1f.granary.v1.CreateMemberRequest\x1a .granary.v1.CreateMemberResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12m\n" +
 	"\x12BatchCreateMembers\x12%.granary.v1.BatchCreateMembersRequest\x1a&.granary.v1.BatchCreateMembersResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
@@ -2828,18 +3444,21 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x13ResetMemberPassword\x12&.granary.v1.ResetMemberPasswordRequest\x1a'.granary.v1.ResetMemberPasswordResponse\"\n" +
 	"\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x12\x7f\n" +
 	"\x17ResetMemberSecondFactor\x12*.granary.v1.ResetMemberSecondFactorRequest\x1a+.granary.v1.ResetMemberSecondFactorResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12V\n" +
-	"\fDeleteMember\x12\x1f.granary.v1.DeleteMemberRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12g\n" +
+	"\fDeleteMember\x12\x1f.granary.v1.DeleteMemberRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12^\n" +
+	"\rRelinkMembers\x12 .granary.v1.RelinkMembersRequest\x1a!.granary.v1.RelinkMembersResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12g\n" +
 	"\x0fGetSignInPolicy\x12\".granary.v1.GetSignInPolicyRequest\x1a#.granary.v1.GetSignInPolicyResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12p\n" +
 	"\x12UpdateSignInPolicy\x12%.granary.v1.UpdateSignInPolicyRequest\x1a&.granary.v1.UpdateSignInPolicyResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12p\n" +
 	"\x12ListSourceAccounts\x12%.granary.v1.ListSourceAccountsRequest\x1a&.granary.v1.ListSourceAccountsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12^\n" +
-	"\x11LinkSourceAccount\x12$.granary.v1.LinkSourceAccountRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x022\xa6\x05\n" +
+	"\x11LinkSourceAccount\x12$.granary.v1.LinkSourceAccountRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x022\xfd\x06\n" +
 	"\x0eSessionService\x12G\n" +
 	"\x06SignIn\x12\x19.granary.v1.SignInRequest\x1a\x1a.granary.v1.SignInResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12\\\n" +
 	"\rGetInvitation\x12 .granary.v1.GetInvitationRequest\x1a!.granary.v1.GetInvitationResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12e\n" +
 	"\x10AcceptInvitation\x12#.granary.v1.AcceptInvitationRequest\x1a$.granary.v1.AcceptInvitationResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12_\n" +
 	"\x0eChangePassword\x12!.granary.v1.ChangePasswordRequest\x1a\".granary.v1.ChangePasswordResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12n\n" +
 	"\x13PrepareSecondFactor\x12&.granary.v1.PrepareSecondFactorRequest\x1a'.granary.v1.PrepareSecondFactorResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12k\n" +
-	"\x12ChangeSecondFactor\x12%.granary.v1.ChangeSecondFactorRequest\x1a&.granary.v1.ChangeSecondFactorResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12H\n" +
+	"\x12ChangeSecondFactor\x12%.granary.v1.ChangeSecondFactorRequest\x1a&.granary.v1.ChangeSecondFactorResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12h\n" +
+	"\x11BeginSingleSignOn\x12$.granary.v1.BeginSingleSignOnRequest\x1a%.granary.v1.BeginSingleSignOnResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12k\n" +
+	"\x12FinishSingleSignOn\x12%.granary.v1.FinishSingleSignOnRequest\x1a&.granary.v1.FinishSingleSignOnResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12H\n" +
 	"\aSignOut\x12\x1a.granary.v1.SignOutRequest\x1a\x16.google.protobuf.Empty\"\t\xda\xd4\x18\x02\x10\x05\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -2854,133 +3473,151 @@ func file_granary_v1_member_proto_rawDescGZIP() []byte {
 	return file_granary_v1_member_proto_rawDescData
 }
 
-var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_granary_v1_member_proto_goTypes = []any{
 	(*Member)(nil),                          // 0: granary.v1.Member
-	(*Invitation)(nil),                      // 1: granary.v1.Invitation
-	(*Session)(nil),                         // 2: granary.v1.Session
-	(*CreateMemberRequest)(nil),             // 3: granary.v1.CreateMemberRequest
-	(*CreateMemberResponse)(nil),            // 4: granary.v1.CreateMemberResponse
-	(*BatchCreateMembersRequest)(nil),       // 5: granary.v1.BatchCreateMembersRequest
-	(*BatchCreateMembersResponse)(nil),      // 6: granary.v1.BatchCreateMembersResponse
-	(*SkippedEntry)(nil),                    // 7: granary.v1.SkippedEntry
-	(*GetMemberRequest)(nil),                // 8: granary.v1.GetMemberRequest
-	(*GetMemberResponse)(nil),               // 9: granary.v1.GetMemberResponse
-	(*ListMembersRequest)(nil),              // 10: granary.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),             // 11: granary.v1.ListMembersResponse
-	(*UpdateMemberRequest)(nil),             // 12: granary.v1.UpdateMemberRequest
-	(*UpdateMemberResponse)(nil),            // 13: granary.v1.UpdateMemberResponse
-	(*ResetMemberPasswordRequest)(nil),      // 14: granary.v1.ResetMemberPasswordRequest
-	(*ResetMemberPasswordResponse)(nil),     // 15: granary.v1.ResetMemberPasswordResponse
-	(*ResetMemberSecondFactorRequest)(nil),  // 16: granary.v1.ResetMemberSecondFactorRequest
-	(*ResetMemberSecondFactorResponse)(nil), // 17: granary.v1.ResetMemberSecondFactorResponse
-	(*SignInPolicy)(nil),                    // 18: granary.v1.SignInPolicy
-	(*GetSignInPolicyRequest)(nil),          // 19: granary.v1.GetSignInPolicyRequest
-	(*GetSignInPolicyResponse)(nil),         // 20: granary.v1.GetSignInPolicyResponse
-	(*UpdateSignInPolicyRequest)(nil),       // 21: granary.v1.UpdateSignInPolicyRequest
-	(*UpdateSignInPolicyResponse)(nil),      // 22: granary.v1.UpdateSignInPolicyResponse
-	(*DeleteMemberRequest)(nil),             // 23: granary.v1.DeleteMemberRequest
-	(*SignInRequest)(nil),                   // 24: granary.v1.SignInRequest
-	(*SignInResponse)(nil),                  // 25: granary.v1.SignInResponse
-	(*GetInvitationRequest)(nil),            // 26: granary.v1.GetInvitationRequest
-	(*GetInvitationResponse)(nil),           // 27: granary.v1.GetInvitationResponse
-	(*AcceptInvitationRequest)(nil),         // 28: granary.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil),        // 29: granary.v1.AcceptInvitationResponse
-	(*ChangePasswordRequest)(nil),           // 30: granary.v1.ChangePasswordRequest
-	(*ChangePasswordResponse)(nil),          // 31: granary.v1.ChangePasswordResponse
-	(*PrepareSecondFactorRequest)(nil),      // 32: granary.v1.PrepareSecondFactorRequest
-	(*PrepareSecondFactorResponse)(nil),     // 33: granary.v1.PrepareSecondFactorResponse
-	(*NewSecondFactor)(nil),                 // 34: granary.v1.NewSecondFactor
-	(*ChangeSecondFactorRequest)(nil),       // 35: granary.v1.ChangeSecondFactorRequest
-	(*ChangeSecondFactorResponse)(nil),      // 36: granary.v1.ChangeSecondFactorResponse
-	(*SignOutRequest)(nil),                  // 37: granary.v1.SignOutRequest
-	(*SourceAccount)(nil),                   // 38: granary.v1.SourceAccount
-	(*ListSourceAccountsRequest)(nil),       // 39: granary.v1.ListSourceAccountsRequest
-	(*ListSourceAccountsResponse)(nil),      // 40: granary.v1.ListSourceAccountsResponse
-	(*LinkSourceAccountRequest)(nil),        // 41: granary.v1.LinkSourceAccountRequest
-	(*AccessGrant)(nil),                     // 42: granary.v1.AccessGrant
-	(*timestamppb.Timestamp)(nil),           // 43: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),             // 44: google.protobuf.Duration
-	(*fieldmaskpb.FieldMask)(nil),           // 45: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                   // 46: google.protobuf.Empty
+	(*MemberIdentity)(nil),                  // 1: granary.v1.MemberIdentity
+	(*Invitation)(nil),                      // 2: granary.v1.Invitation
+	(*Session)(nil),                         // 3: granary.v1.Session
+	(*CreateMemberRequest)(nil),             // 4: granary.v1.CreateMemberRequest
+	(*CreateMemberResponse)(nil),            // 5: granary.v1.CreateMemberResponse
+	(*BatchCreateMembersRequest)(nil),       // 6: granary.v1.BatchCreateMembersRequest
+	(*BatchCreateMembersResponse)(nil),      // 7: granary.v1.BatchCreateMembersResponse
+	(*SkippedEntry)(nil),                    // 8: granary.v1.SkippedEntry
+	(*GetMemberRequest)(nil),                // 9: granary.v1.GetMemberRequest
+	(*GetMemberResponse)(nil),               // 10: granary.v1.GetMemberResponse
+	(*ListMembersRequest)(nil),              // 11: granary.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),             // 12: granary.v1.ListMembersResponse
+	(*UpdateMemberRequest)(nil),             // 13: granary.v1.UpdateMemberRequest
+	(*UpdateMemberResponse)(nil),            // 14: granary.v1.UpdateMemberResponse
+	(*ResetMemberPasswordRequest)(nil),      // 15: granary.v1.ResetMemberPasswordRequest
+	(*ResetMemberPasswordResponse)(nil),     // 16: granary.v1.ResetMemberPasswordResponse
+	(*ResetMemberSecondFactorRequest)(nil),  // 17: granary.v1.ResetMemberSecondFactorRequest
+	(*ResetMemberSecondFactorResponse)(nil), // 18: granary.v1.ResetMemberSecondFactorResponse
+	(*SignInPolicy)(nil),                    // 19: granary.v1.SignInPolicy
+	(*SsoPolicy)(nil),                       // 20: granary.v1.SsoPolicy
+	(*RelinkMembersRequest)(nil),            // 21: granary.v1.RelinkMembersRequest
+	(*RelinkMembersResponse)(nil),           // 22: granary.v1.RelinkMembersResponse
+	(*GetSignInPolicyRequest)(nil),          // 23: granary.v1.GetSignInPolicyRequest
+	(*GetSignInPolicyResponse)(nil),         // 24: granary.v1.GetSignInPolicyResponse
+	(*UpdateSignInPolicyRequest)(nil),       // 25: granary.v1.UpdateSignInPolicyRequest
+	(*UpdateSignInPolicyResponse)(nil),      // 26: granary.v1.UpdateSignInPolicyResponse
+	(*DeleteMemberRequest)(nil),             // 27: granary.v1.DeleteMemberRequest
+	(*SignInRequest)(nil),                   // 28: granary.v1.SignInRequest
+	(*SignInResponse)(nil),                  // 29: granary.v1.SignInResponse
+	(*GetInvitationRequest)(nil),            // 30: granary.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),           // 31: granary.v1.GetInvitationResponse
+	(*AcceptInvitationRequest)(nil),         // 32: granary.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil),        // 33: granary.v1.AcceptInvitationResponse
+	(*ChangePasswordRequest)(nil),           // 34: granary.v1.ChangePasswordRequest
+	(*ChangePasswordResponse)(nil),          // 35: granary.v1.ChangePasswordResponse
+	(*PrepareSecondFactorRequest)(nil),      // 36: granary.v1.PrepareSecondFactorRequest
+	(*PrepareSecondFactorResponse)(nil),     // 37: granary.v1.PrepareSecondFactorResponse
+	(*NewSecondFactor)(nil),                 // 38: granary.v1.NewSecondFactor
+	(*ChangeSecondFactorRequest)(nil),       // 39: granary.v1.ChangeSecondFactorRequest
+	(*ChangeSecondFactorResponse)(nil),      // 40: granary.v1.ChangeSecondFactorResponse
+	(*BeginSingleSignOnRequest)(nil),        // 41: granary.v1.BeginSingleSignOnRequest
+	(*BeginSingleSignOnResponse)(nil),       // 42: granary.v1.BeginSingleSignOnResponse
+	(*FinishSingleSignOnRequest)(nil),       // 43: granary.v1.FinishSingleSignOnRequest
+	(*FinishSingleSignOnResponse)(nil),      // 44: granary.v1.FinishSingleSignOnResponse
+	(*SignOutRequest)(nil),                  // 45: granary.v1.SignOutRequest
+	(*SourceAccount)(nil),                   // 46: granary.v1.SourceAccount
+	(*ListSourceAccountsRequest)(nil),       // 47: granary.v1.ListSourceAccountsRequest
+	(*ListSourceAccountsResponse)(nil),      // 48: granary.v1.ListSourceAccountsResponse
+	(*LinkSourceAccountRequest)(nil),        // 49: granary.v1.LinkSourceAccountRequest
+	(*AccessGrant)(nil),                     // 50: granary.v1.AccessGrant
+	(*timestamppb.Timestamp)(nil),           // 51: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),             // 52: google.protobuf.Duration
+	(*fieldmaskpb.FieldMask)(nil),           // 53: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                   // 54: google.protobuf.Empty
 }
 var file_granary_v1_member_proto_depIdxs = []int32{
-	42, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
-	43, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
-	43, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
-	43, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
-	43, // 4: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
-	43, // 5: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
-	42, // 6: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	44, // 7: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	0,  // 8: granary.v1.CreateMemberResponse.member:type_name -> granary.v1.Member
-	1,  // 9: granary.v1.CreateMemberResponse.invitation:type_name -> granary.v1.Invitation
-	42, // 10: granary.v1.BatchCreateMembersRequest.grants:type_name -> granary.v1.AccessGrant
-	44, // 11: granary.v1.BatchCreateMembersRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	4,  // 12: granary.v1.BatchCreateMembersResponse.added:type_name -> granary.v1.CreateMemberResponse
-	7,  // 13: granary.v1.BatchCreateMembersResponse.skipped:type_name -> granary.v1.SkippedEntry
-	0,  // 14: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
-	0,  // 15: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
-	42, // 16: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	45, // 17: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
-	0,  // 18: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
-	44, // 19: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	0,  // 20: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
-	1,  // 21: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
-	0,  // 22: granary.v1.ResetMemberSecondFactorResponse.member:type_name -> granary.v1.Member
-	18, // 23: granary.v1.GetSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
-	18, // 24: granary.v1.UpdateSignInPolicyRequest.policy:type_name -> granary.v1.SignInPolicy
-	18, // 25: granary.v1.UpdateSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
-	2,  // 26: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
-	34, // 27: granary.v1.AcceptInvitationRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
-	2,  // 28: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
-	2,  // 29: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
-	34, // 30: granary.v1.ChangeSecondFactorRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
-	2,  // 31: granary.v1.ChangeSecondFactorResponse.session:type_name -> granary.v1.Session
-	38, // 32: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
-	3,  // 33: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
-	5,  // 34: granary.v1.MemberService.BatchCreateMembers:input_type -> granary.v1.BatchCreateMembersRequest
-	8,  // 35: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
-	10, // 36: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
-	12, // 37: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
-	14, // 38: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
-	16, // 39: granary.v1.MemberService.ResetMemberSecondFactor:input_type -> granary.v1.ResetMemberSecondFactorRequest
-	23, // 40: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
-	19, // 41: granary.v1.MemberService.GetSignInPolicy:input_type -> granary.v1.GetSignInPolicyRequest
-	21, // 42: granary.v1.MemberService.UpdateSignInPolicy:input_type -> granary.v1.UpdateSignInPolicyRequest
-	39, // 43: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
-	41, // 44: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
-	24, // 45: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
-	26, // 46: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
-	28, // 47: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
-	30, // 48: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
-	32, // 49: granary.v1.SessionService.PrepareSecondFactor:input_type -> granary.v1.PrepareSecondFactorRequest
-	35, // 50: granary.v1.SessionService.ChangeSecondFactor:input_type -> granary.v1.ChangeSecondFactorRequest
-	37, // 51: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
-	4,  // 52: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
-	6,  // 53: granary.v1.MemberService.BatchCreateMembers:output_type -> granary.v1.BatchCreateMembersResponse
-	9,  // 54: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
-	11, // 55: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
-	13, // 56: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
-	15, // 57: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
-	17, // 58: granary.v1.MemberService.ResetMemberSecondFactor:output_type -> granary.v1.ResetMemberSecondFactorResponse
-	46, // 59: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
-	20, // 60: granary.v1.MemberService.GetSignInPolicy:output_type -> granary.v1.GetSignInPolicyResponse
-	22, // 61: granary.v1.MemberService.UpdateSignInPolicy:output_type -> granary.v1.UpdateSignInPolicyResponse
-	40, // 62: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
-	46, // 63: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
-	25, // 64: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
-	27, // 65: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
-	29, // 66: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
-	31, // 67: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
-	33, // 68: granary.v1.SessionService.PrepareSecondFactor:output_type -> granary.v1.PrepareSecondFactorResponse
-	36, // 69: granary.v1.SessionService.ChangeSecondFactor:output_type -> granary.v1.ChangeSecondFactorResponse
-	46, // 70: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
-	52, // [52:71] is the sub-list for method output_type
-	33, // [33:52] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	50, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
+	51, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
+	51, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
+	51, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
+	1,  // 4: granary.v1.Member.identities:type_name -> granary.v1.MemberIdentity
+	51, // 5: granary.v1.MemberIdentity.expire_time:type_name -> google.protobuf.Timestamp
+	51, // 6: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
+	51, // 7: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
+	50, // 8: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	52, // 9: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	0,  // 10: granary.v1.CreateMemberResponse.member:type_name -> granary.v1.Member
+	2,  // 11: granary.v1.CreateMemberResponse.invitation:type_name -> granary.v1.Invitation
+	50, // 12: granary.v1.BatchCreateMembersRequest.grants:type_name -> granary.v1.AccessGrant
+	52, // 13: granary.v1.BatchCreateMembersRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	5,  // 14: granary.v1.BatchCreateMembersResponse.added:type_name -> granary.v1.CreateMemberResponse
+	8,  // 15: granary.v1.BatchCreateMembersResponse.skipped:type_name -> granary.v1.SkippedEntry
+	0,  // 16: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
+	0,  // 17: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
+	50, // 18: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	53, // 19: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
+	0,  // 20: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
+	52, // 21: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	0,  // 22: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
+	2,  // 23: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
+	0,  // 24: granary.v1.ResetMemberSecondFactorResponse.member:type_name -> granary.v1.Member
+	20, // 25: granary.v1.SignInPolicy.sso:type_name -> granary.v1.SsoPolicy
+	19, // 26: granary.v1.GetSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	19, // 27: granary.v1.UpdateSignInPolicyRequest.policy:type_name -> granary.v1.SignInPolicy
+	19, // 28: granary.v1.UpdateSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	3,  // 29: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
+	38, // 30: granary.v1.AcceptInvitationRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	3,  // 31: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
+	3,  // 32: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
+	38, // 33: granary.v1.ChangeSecondFactorRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	3,  // 34: granary.v1.ChangeSecondFactorResponse.session:type_name -> granary.v1.Session
+	3,  // 35: granary.v1.FinishSingleSignOnResponse.session:type_name -> granary.v1.Session
+	46, // 36: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
+	4,  // 37: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
+	6,  // 38: granary.v1.MemberService.BatchCreateMembers:input_type -> granary.v1.BatchCreateMembersRequest
+	9,  // 39: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
+	11, // 40: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
+	13, // 41: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
+	15, // 42: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
+	17, // 43: granary.v1.MemberService.ResetMemberSecondFactor:input_type -> granary.v1.ResetMemberSecondFactorRequest
+	27, // 44: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
+	21, // 45: granary.v1.MemberService.RelinkMembers:input_type -> granary.v1.RelinkMembersRequest
+	23, // 46: granary.v1.MemberService.GetSignInPolicy:input_type -> granary.v1.GetSignInPolicyRequest
+	25, // 47: granary.v1.MemberService.UpdateSignInPolicy:input_type -> granary.v1.UpdateSignInPolicyRequest
+	47, // 48: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
+	49, // 49: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
+	28, // 50: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
+	30, // 51: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
+	32, // 52: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
+	34, // 53: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
+	36, // 54: granary.v1.SessionService.PrepareSecondFactor:input_type -> granary.v1.PrepareSecondFactorRequest
+	39, // 55: granary.v1.SessionService.ChangeSecondFactor:input_type -> granary.v1.ChangeSecondFactorRequest
+	41, // 56: granary.v1.SessionService.BeginSingleSignOn:input_type -> granary.v1.BeginSingleSignOnRequest
+	43, // 57: granary.v1.SessionService.FinishSingleSignOn:input_type -> granary.v1.FinishSingleSignOnRequest
+	45, // 58: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
+	5,  // 59: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
+	7,  // 60: granary.v1.MemberService.BatchCreateMembers:output_type -> granary.v1.BatchCreateMembersResponse
+	10, // 61: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
+	12, // 62: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
+	14, // 63: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
+	16, // 64: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
+	18, // 65: granary.v1.MemberService.ResetMemberSecondFactor:output_type -> granary.v1.ResetMemberSecondFactorResponse
+	54, // 66: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
+	22, // 67: granary.v1.MemberService.RelinkMembers:output_type -> granary.v1.RelinkMembersResponse
+	24, // 68: granary.v1.MemberService.GetSignInPolicy:output_type -> granary.v1.GetSignInPolicyResponse
+	26, // 69: granary.v1.MemberService.UpdateSignInPolicy:output_type -> granary.v1.UpdateSignInPolicyResponse
+	48, // 70: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
+	54, // 71: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
+	29, // 72: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
+	31, // 73: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
+	33, // 74: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
+	35, // 75: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
+	37, // 76: granary.v1.SessionService.PrepareSecondFactor:output_type -> granary.v1.PrepareSecondFactorResponse
+	40, // 77: granary.v1.SessionService.ChangeSecondFactor:output_type -> granary.v1.ChangeSecondFactorResponse
+	42, // 78: granary.v1.SessionService.BeginSingleSignOn:output_type -> granary.v1.BeginSingleSignOnResponse
+	44, // 79: granary.v1.SessionService.FinishSingleSignOn:output_type -> granary.v1.FinishSingleSignOnResponse
+	54, // 80: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
+	59, // [59:81] is the sub-list for method output_type
+	37, // [37:59] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_member_proto_init() }
@@ -2990,7 +3627,11 @@ func file_granary_v1_member_proto_init() {
 	}
 	file_granary_v1_access_proto_init()
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_member_proto_msgTypes[35].OneofWrappers = []any{
+	file_granary_v1_member_proto_msgTypes[21].OneofWrappers = []any{
+		(*RelinkMembersRequest_Name)(nil),
+		(*RelinkMembersRequest_All)(nil),
+	}
+	file_granary_v1_member_proto_msgTypes[39].OneofWrappers = []any{
 		(*ChangeSecondFactorRequest_NewSecondFactor)(nil),
 		(*ChangeSecondFactorRequest_NewRecoveryCodes)(nil),
 		(*ChangeSecondFactorRequest_Remove)(nil),
@@ -3001,7 +3642,7 @@ func file_granary_v1_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_member_proto_rawDesc), len(file_granary_v1_member_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

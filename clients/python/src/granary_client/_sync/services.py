@@ -157,6 +157,43 @@ class AccessService:
         self._connection.call("granary.v1.AccessService/DeleteWorkspace", request, Message, timeout)
 
 
+class IdentityProviderService:
+    """The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_identity_provider(self, request: v1.GetIdentityProviderRequest | None = None, *, timeout: float | None = None) -> v1.GetIdentityProviderResponse:
+        """Returns the tenant's identity provider, and the values to register there."""
+        return self._connection.call("granary.v1.IdentityProviderService/GetIdentityProvider", request or v1.GetIdentityProviderRequest(), v1.GetIdentityProviderResponse, timeout)
+
+    def set_identity_provider(self, request: v1.SetIdentityProviderRequest, *, timeout: float | None = None) -> v1.SetIdentityProviderResponse:
+        """Sets or replaces the identity provider, after reading its discovery document and signing keys.
+        Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
+        (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
+        IDENTITY_PROVIDER_FORBIDDEN).
+        """
+        return self._connection.call("granary.v1.IdentityProviderService/SetIdentityProvider", request, v1.SetIdentityProviderResponse, timeout)
+
+    def delete_identity_provider(self, request: v1.DeleteIdentityProviderRequest, *, timeout: float | None = None) -> None:
+        """Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
+        Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+        """
+        self._connection.call("granary.v1.IdentityProviderService/DeleteIdentityProvider", request, Message, timeout)
+
+    def begin_test_sign_in(self, request: v1.BeginTestSignInRequest, *, timeout: float | None = None) -> v1.BeginTestSignInResponse:
+        """Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
+        Errors: those of SetIdentityProvider.
+        """
+        return self._connection.call("granary.v1.IdentityProviderService/BeginTestSignIn", request, v1.BeginTestSignInResponse, timeout)
+
+    def finish_test_sign_in(self, request: v1.FinishTestSignInRequest, *, timeout: float | None = None) -> v1.FinishTestSignInResponse:
+        """Returns the claims of a test sign-in, and the access that they would give. It stores nothing, and
+        starts no session. Errors: FAILED_PRECONDITION (SSO_FAILED).
+        """
+        return self._connection.call("granary.v1.IdentityProviderService/FinishTestSignIn", request, v1.FinishTestSignInResponse, timeout)
+
+
 class AccessRuleService:
     """Manages document-level permissions: the named access rules of a knowledge base. Documents get a
     rule from DocumentSpec.access or UpdateDocument.
@@ -773,29 +810,6 @@ class GroupService:
         self._connection.call("granary.v1.GroupService/DeleteGroup", request, Message, timeout)
 
 
-class IdentityProviderService:
-    """The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only."""
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def get_identity_provider(self, request: v1.GetIdentityProviderRequest | None = None, *, timeout: float | None = None) -> v1.GetIdentityProviderResponse:
-        """Returns the tenant's identity provider, and the values to register there."""
-        return self._connection.call("granary.v1.IdentityProviderService/GetIdentityProvider", request or v1.GetIdentityProviderRequest(), v1.GetIdentityProviderResponse, timeout)
-
-    def set_identity_provider(self, request: v1.SetIdentityProviderRequest, *, timeout: float | None = None) -> v1.SetIdentityProviderResponse:
-        """Sets or replaces the identity provider, after reading its discovery document and signing keys.
-        Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
-        (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-        IDENTITY_PROVIDER_FORBIDDEN).
-        """
-        return self._connection.call("granary.v1.IdentityProviderService/SetIdentityProvider", request, v1.SetIdentityProviderResponse, timeout)
-
-    def delete_identity_provider(self, request: v1.DeleteIdentityProviderRequest, *, timeout: float | None = None) -> None:
-        """Removes the identity provider, if the tenant has one. Its tokens stop working within a second."""
-        self._connection.call("granary.v1.IdentityProviderService/DeleteIdentityProvider", request, Message, timeout)
-
-
 class KnowledgeBaseService:
     """Manages the knowledge bases of the caller's tenant. A knowledge base is a collection of documents
     with its own search index and settings.
@@ -942,7 +956,9 @@ class MemberService:
         return self._connection.call("granary.v1.MemberService/ListMembers", request, v1.ListMembersResponse, timeout)
 
     def update_member(self, request: v1.UpdateMemberRequest, *, timeout: float | None = None) -> v1.UpdateMemberResponse:
-        """Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND)."""
+        """Changes a member's roles, groups or address, or deactivates them. Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND), ALREADY_EXISTS (MEMBER_EXISTS).
+        """
         return self._connection.call("granary.v1.MemberService/UpdateMember", request, v1.UpdateMemberResponse, timeout)
 
     def reset_member_password(self, request: v1.ResetMemberPasswordRequest, *, timeout: float | None = None) -> v1.ResetMemberPasswordResponse:
@@ -966,13 +982,20 @@ class MemberService:
         """
         self._connection.call("granary.v1.MemberService/DeleteMember", request, Message, timeout)
 
+    def relink_members(self, request: v1.RelinkMembersRequest, *, timeout: float | None = None) -> v1.RelinkMembersResponse:
+        """Unlinks members from their accounts at identity providers, so that the next account that signs in
+        with their address becomes theirs. Their sessions of single sign-on end. Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.MemberService/RelinkMembers", request, v1.RelinkMembersResponse, timeout)
+
     def get_sign_in_policy(self, request: v1.GetSignInPolicyRequest | None = None, *, timeout: float | None = None) -> v1.GetSignInPolicyResponse:
         """Returns the tenant's rules for signing in with a password."""
         return self._connection.call("granary.v1.MemberService/GetSignInPolicy", request or v1.GetSignInPolicyRequest(), v1.GetSignInPolicyResponse, timeout)
 
     def update_sign_in_policy(self, request: v1.UpdateSignInPolicyRequest, *, timeout: float | None = None) -> v1.UpdateSignInPolicyResponse:
         """Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
-        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED, SSO_UNTESTED), NOT_FOUND (MEMBER_NOT_FOUND).
         """
         return self._connection.call("granary.v1.MemberService/UpdateSignInPolicy", request, v1.UpdateSignInPolicyResponse, timeout)
 
@@ -992,9 +1015,10 @@ class MemberService:
 class SessionService:
     """Signs members in and out. These methods need no Authorization header, because each request
     contains its own proof: a password, an invitation or a session. If the operator has turned
-    passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+    passwords off, those that take a password or an invitation fail with FAILED_PRECONDITION
+    (PASSWORDS_DISABLED), and if the tenant requires single sign-on, with SSO_REQUIRED.
 
-    Every method that starts a session needs a code if the member has a second factor. Errors:
+    With a password or an invitation, a member who has a second factor needs a code. Errors:
     UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
     FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
     """
@@ -1041,9 +1065,48 @@ class SessionService:
         """
         return self._connection.call("granary.v1.SessionService/ChangeSecondFactor", request, v1.ChangeSecondFactorResponse, timeout)
 
+    def begin_single_sign_on(self, request: v1.BeginSingleSignOnRequest, *, timeout: float | None = None) -> v1.BeginSingleSignOnResponse:
+        """Starts a sign-in at the tenant's identity provider, which must have a preset. Send the browser to
+        the returned URL. Errors: FAILED_PRECONDITION (SSO_FAILED).
+        """
+        return self._connection.call("granary.v1.SessionService/BeginSingleSignOn", request, v1.BeginSingleSignOnResponse, timeout)
+
+    def finish_single_sign_on(self, request: v1.FinishSingleSignOnRequest, *, timeout: float | None = None) -> v1.FinishSingleSignOnResponse:
+        """Redeems the provider's code, records the person as a member, and starts a session. Errors:
+        FAILED_PRECONDITION (SSO_FAILED), PERMISSION_DENIED (SSO_REJECTED, MEMBER_DEACTIVATED),
+        RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+        """
+        return self._connection.call("granary.v1.SessionService/FinishSingleSignOn", request, v1.FinishSingleSignOnResponse, timeout)
+
     def sign_out(self, request: v1.SignOutRequest, *, timeout: float | None = None) -> None:
         """Ends a session on every node within one second. Succeeds if the session does not exist."""
         self._connection.call("granary.v1.SessionService/SignOut", request, Message, timeout)
+
+
+class ProvisioningService:
+    """The users and groups that an identity provider maintains in the caller's tenant. Providers do not call
+    this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def list_scim_resources(self, request: v1.ListScimResourcesRequest, *, timeout: float | None = None) -> v1.ListScimResourcesResponse:
+        """Lists users or groups, ordered by id."""
+        return self._connection.call("granary.v1.ProvisioningService/ListScimResources", request, v1.ListScimResourcesResponse, timeout)
+
+    def put_scim_resource(self, request: v1.PutScimResourceRequest, *, timeout: float | None = None) -> v1.PutScimResourceResponse:
+        """Creates or replaces a user or a group. A new user becomes the member who has their address, or a new
+        one. Errors: ALREADY_EXISTS (SCIM_NAME_TAKEN, MEMBER_EXISTS), NOT_FOUND (SCIM_RESOURCE_NOT_FOUND),
+        ABORTED (ETAG_MISMATCH), RESOURCE_EXHAUSTED (TOO_MANY).
+        """
+        return self._connection.call("granary.v1.ProvisioningService/PutScimResource", request, v1.PutScimResourceResponse, timeout)
+
+    def delete_scim_resource(self, request: v1.DeleteScimResourceRequest, *, timeout: float | None = None) -> None:
+        """Deletes a group or a user. The user's member is deactivated, and stays until an admin removes them.
+        Errors: NOT_FOUND (SCIM_RESOURCE_NOT_FOUND).
+        """
+        self._connection.call("granary.v1.ProvisioningService/DeleteScimResource", request, Message, timeout)
 
 
 class QualityService:
@@ -1738,6 +1801,7 @@ class Services:
     def __init__(self, connection: Connection) -> None:
         self.app = AppService(connection)
         self.access = AccessService(connection)
+        self.identity_provider = IdentityProviderService(connection)
         self.access_rule = AccessRuleService(connection)
         self.account = AccountService(connection)
         self.document = DocumentService(connection)
@@ -1749,11 +1813,11 @@ class Services:
         self.event = EventService(connection)
         self.file = FileService(connection)
         self.group = GroupService(connection)
-        self.identity_provider = IdentityProviderService(connection)
         self.knowledge_base = KnowledgeBaseService(connection)
         self.llm = LlmService(connection)
         self.member = MemberService(connection)
         self.session = SessionService(connection)
+        self.provisioning = ProvisioningService(connection)
         self.quality = QualityService(connection)
         self.site = SiteService(connection)
         self.tenant = TenantService(connection)

@@ -3,6 +3,7 @@
 
 from .app import ConnectedApp, DescribeAuthorizationRequest, DescribeAuthorizationResponse, DecideAuthorizationRequest, DecideAuthorizationResponse, ListConnectedAppsRequest, ListConnectedAppsResponse, DisconnectAppRequest, AppCredentials, IssueAppTokensRequest, IssueAppTokensResponse, RevokeAppTokenRequest
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, PublicKey, PublicKeyLimits, CreatePublicKeyRequest, CreatePublicKeyResponse, UpdatePublicKeyRequest, UpdatePublicKeyResponse, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
+from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
 from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
 from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
@@ -22,10 +23,10 @@ from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Hea
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
 from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersRequest, UpdateGroupMembersResponse, ListGroupsRequest, ListGroupsResponse, ListGroupMembersRequest, ListGroupMembersResponse, DeleteGroupRequest
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
-from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, Throughput, KeptChunks, Retention, KnowledgeBase, RecordStatus, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, GetAssistantRequest, GetAssistantResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .llm import Llm, GetLlmRequest, GetLlmResponse, SetLlmRequest, SetLlmResponse, TestLlmRequest, TestLlmResponse, LlmFailure, DeleteLlmRequest
-from .member import Member, Invitation, Session, CreateMemberRequest, CreateMemberResponse, BatchCreateMembersRequest, BatchCreateMembersResponse, SkippedEntry, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, ResetMemberSecondFactorRequest, ResetMemberSecondFactorResponse, SignInPolicy, GetSignInPolicyRequest, GetSignInPolicyResponse, UpdateSignInPolicyRequest, UpdateSignInPolicyResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, PrepareSecondFactorRequest, PrepareSecondFactorResponse, NewSecondFactor, ChangeSecondFactorRequest, ChangeSecondFactorResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
+from .member import Member, MemberIdentity, Invitation, Session, CreateMemberRequest, CreateMemberResponse, BatchCreateMembersRequest, BatchCreateMembersResponse, SkippedEntry, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, ResetMemberSecondFactorRequest, ResetMemberSecondFactorResponse, SignInPolicy, SsoPolicy, RelinkMembersRequest, RelinkMembersResponse, GetSignInPolicyRequest, GetSignInPolicyResponse, UpdateSignInPolicyRequest, UpdateSignInPolicyResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, PrepareSecondFactorRequest, PrepareSecondFactorResponse, NewSecondFactor, ChangeSecondFactorRequest, ChangeSecondFactorResponse, BeginSingleSignOnRequest, BeginSingleSignOnResponse, FinishSingleSignOnRequest, FinishSingleSignOnResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
+from .provisioning import ScimResource, ListScimResourcesRequest, ListScimResourcesResponse, PutScimResourceRequest, PutScimResourceResponse, DeleteScimResourceRequest
 from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, FrequentQuery, ListFrequentQueriesRequest, ListFrequentQueriesResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, GetSharedAnswerRequest, GetSharedAnswerResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse, AnswerScore, TestAnswersRequest, TestAnswersResponse
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
@@ -91,6 +92,17 @@ __all__ = [
     "UpdateWorkspaceRequest",
     "UpdateWorkspaceResponse",
     "DeleteWorkspaceRequest",
+    "IdentityProvider",
+    "IdentityProviderEndpoints",
+    "GetIdentityProviderRequest",
+    "GetIdentityProviderResponse",
+    "SetIdentityProviderRequest",
+    "SetIdentityProviderResponse",
+    "DeleteIdentityProviderRequest",
+    "BeginTestSignInRequest",
+    "BeginTestSignInResponse",
+    "FinishTestSignInRequest",
+    "FinishTestSignInResponse",
     "AccessRule",
     "AllowList",
     "AccessRuleEdit",
@@ -360,13 +372,6 @@ __all__ = [
     "RestoreKnowledgeBaseRequest",
     "RestoredDocument",
     "RestoreKnowledgeBaseResponse",
-    "IdentityProvider",
-    "IdentityProviderEndpoints",
-    "GetIdentityProviderRequest",
-    "GetIdentityProviderResponse",
-    "SetIdentityProviderRequest",
-    "SetIdentityProviderResponse",
-    "DeleteIdentityProviderRequest",
     "GenerationState",
     "RetentionBasis",
     "RebuildAction",
@@ -405,6 +410,7 @@ __all__ = [
     "LlmFailure",
     "DeleteLlmRequest",
     "Member",
+    "MemberIdentity",
     "Invitation",
     "Session",
     "CreateMemberRequest",
@@ -423,6 +429,9 @@ __all__ = [
     "ResetMemberSecondFactorRequest",
     "ResetMemberSecondFactorResponse",
     "SignInPolicy",
+    "SsoPolicy",
+    "RelinkMembersRequest",
+    "RelinkMembersResponse",
     "GetSignInPolicyRequest",
     "GetSignInPolicyResponse",
     "UpdateSignInPolicyRequest",
@@ -441,11 +450,21 @@ __all__ = [
     "NewSecondFactor",
     "ChangeSecondFactorRequest",
     "ChangeSecondFactorResponse",
+    "BeginSingleSignOnRequest",
+    "BeginSingleSignOnResponse",
+    "FinishSingleSignOnRequest",
+    "FinishSingleSignOnResponse",
     "SignOutRequest",
     "SourceAccount",
     "ListSourceAccountsRequest",
     "ListSourceAccountsResponse",
     "LinkSourceAccountRequest",
+    "ScimResource",
+    "ListScimResourcesRequest",
+    "ListScimResourcesResponse",
+    "PutScimResourceRequest",
+    "PutScimResourceResponse",
+    "DeleteScimResourceRequest",
     "GetAnalyticsRequest",
     "GetAnalyticsResponse",
     "StateCount",

@@ -47,7 +47,7 @@ class WhoAmIResponse(Message):
     groups_incomplete: bool = False
     # The member that the caller is, if any: members/{email}.
     member: str = ""
-    # The credential is a session of SessionService, and not a token of single sign-on.
+    # The credential is a session that began with a password, and not with single sign-on.
     password_session: bool = False
     # The server has an LLM, so AskService.Ask can generate answers. False for a public key
     # without a chat budget.

@@ -5,11 +5,12 @@ from __future__ import annotations
 import datetime
 
 from .._message import Message
+from .access import AccessGrant
 
 
 class IdentityProvider(Message):
-    """The settings of an OpenID Connect provider. None of them is a secret. A claim is named at the top
-    level, such as `roles`, or by a JSON pointer, such as `/realm_access/roles`.
+    """The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
+    by a JSON pointer, such as `/realm_access/roles`.
     """
 
     # The exact `iss` claim of its tokens. It must be an HTTPS URL that passes the same address guard as
@@ -20,9 +21,9 @@ class IdentityProvider(Message):
     audience: str = ""
     # The label of the console's sign-in button. Default: the issuer's host.
     display_name: str = ""
-    # The console's public OAuth client at the provider. Without it, only the API accepts the provider.
+    # The console's OAuth client at the provider. Without it, only the API accepts the provider.
     client_id: str = ""
-    # The scopes that the console requests in addition to `openid`. Default: `email`.
+    # The scopes that the console requests in addition to `openid`. Default: those of the preset, or `email`.
     scopes: list[str] = []
     # Further parameters of the console's authorization request, such as `audience`.
     parameters: dict[str, str] = {}
@@ -42,10 +43,27 @@ class IdentityProvider(Message):
     endpoints: IdentityProviderEndpoints | None = None
     # When the settings last changed. Output only.
     update_time: datetime.datetime | None = None
+    # `google`, `entra`, `okta`, or `oidc` for any other provider. With a preset, the server performs the
+    # sign-in, records the person as a member, and starts a session. Without one, the browser gets the
+    # provider's token and sends it with each call.
+    preset: str = ""
+    # The secret of client_id. It needs a preset, and is never returned.
+    client_secret: str = ""
+    # A client secret is stored. In a request without client_secret, this keeps the stored one, provided
+    # that issuer and client_id stay the same.
+    has_client_secret: bool = False
+    # Treats an email address as verified unless the provider says that it is not. Set it only if users
+    # cannot choose their own address at the provider.
+    trust_email: bool = False
+    # Admits only people of these email domains. Google requires one, and must manage the account for it.
+    domains: list[str] = []
+    # The role that a person gets as their first sign-in makes them a member. Without it, only members
+    # and people with a role from `roles` or a role binding can sign in. It needs a preset.
+    default_role: str = ""
 
 
 class IdentityProviderEndpoints(Message):
-    """The addresses that a browser needs to sign in at a provider."""
+    """The addresses that a sign-in needs at a provider."""
 
     authorization: str = ""
     token: str = ""
@@ -57,6 +75,10 @@ class IdentityProviderEndpoints(Message):
     id_token_algorithms: list[str] = []
     # Whether authorization responses name the issuer (RFC 9207).
     sends_issuer: bool = False
+    # Empty if the provider has none, and without a preset.
+    userinfo: str = ""
+    # The scopes of the preset that the provider supports.
+    default_scopes: list[str] = []
 
 
 class GetIdentityProviderRequest(Message):
@@ -76,6 +98,8 @@ class GetIdentityProviderResponse(Message):
     sign_in_url: str = ""
     # Whether the operator forbids tenants' own providers. If so, identity_provider is not used.
     forbidden: bool = False
+    # The address that the provider needs for provisioning with SCIM.
+    scim_url: str = ""
 
 
 class SetIdentityProviderRequest(Message):
@@ -98,3 +122,46 @@ class DeleteIdentityProviderRequest(Message):
 
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+
+
+class BeginTestSignInRequest(Message):
+    """The request of BeginTestSignIn."""
+
+    # The settings to test, with a preset.
+    identity_provider: IdentityProvider | None = None
+
+
+class BeginTestSignInResponse(Message):
+    """The response of BeginTestSignIn."""
+
+    # The provider's sign-in page. Its parameter `state` starts with `test.`.
+    authorization_url: str = ""
+    # For FinishTestSignIn, within 15 minutes.
+    attempt: str = ""
+
+
+class FinishTestSignInRequest(Message):
+    """The request of FinishTestSignIn."""
+
+    attempt: str = ""
+    # The whole address to which the provider sent the browser back.
+    callback_url: str = ""
+
+
+class FinishTestSignInResponse(Message):
+    """The response of FinishTestSignIn."""
+
+    # What the provider stated about the person, with each value in JSON.
+    claims: dict[str, str] = {}
+    # Why the person could not sign in. Empty if they could.
+    rejection: str = ""
+    # The address of the member whom they would be.
+    member: str = ""
+    # The sign-in would add that member.
+    is_new_member: bool = False
+    # The roles that they would have.
+    grants: list[AccessGrant] = []
+    # What access rules would match them by.
+    principals: list[str] = []
+    # What to correct at the provider, such as a missing refresh token.
+    warnings: list[str] = []

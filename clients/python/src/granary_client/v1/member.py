@@ -15,7 +15,7 @@ class Member(Message):
 
     # Format: members/{email}.
     name: str = ""
-    # In lower case. It is the member's subject, and their user id in access rules.
+    # In lower case. Role bindings, groups and access rules name the member by it.
     email: str = ""
     # The role bindings of the address. Roles of groups are not listed.
     grants: list[AccessGrant] = []
@@ -28,12 +28,42 @@ class Member(Message):
     has_password: bool = False
     # When the member's invitation or reset link expires. Unset if they have no valid link.
     invitation_expire_time: datetime.datetime | None = None
-    # When the member last signed in with a password.
+    # When the member last started a session.
     last_sign_in_time: datetime.datetime | None = None
     # The names of the API keys that the member created, directly or with another of these keys.
     api_keys: list[str] = []
     # The member has set up an authenticator app.
     has_second_factor: bool = False
+    # The member's subject, as in the audit log. It never changes. It is their first address, with a
+    # suffix such as #2 if that is another member's subject.
+    subject: str = ""
+    # The member's accounts at identity providers.
+    identities: list[MemberIdentity] = []
+    # Rules that deny one of these addresses still apply to the member.
+    former_emails: list[str] = []
+    # The member cannot sign in or use a token, and keeps their roles and conversations.
+    deactivated: bool = False
+    # The identity provider maintains the member with SCIM.
+    provisioned: bool = False
+    # The names of the groups into which it has put them directly.
+    provisioned_groups: list[str] = []
+
+
+class MemberIdentity(Message):
+    """A member's account at an identity provider."""
+
+    issuer: str = ""
+    # The subject of its tokens. Empty after RelinkMembers, until the next sign-in.
+    subject: str = ""
+    # The groups that the provider last stated. Rules that deny them always apply.
+    groups: list[str] = []
+    # The provider left out some groups, so every rule that denies a group applies.
+    groups_incomplete: bool = False
+    # The roles that the provider's roles are mapped to.
+    roles: list[str] = []
+    # Until when the groups and roles give access without another word from the provider. Unset if they
+    # give access only with the provider's token.
+    expire_time: datetime.datetime | None = None
 
 
 class Invitation(Message):
@@ -153,7 +183,8 @@ class UpdateMemberRequest(Message):
     name: str = ""
     grants: list[AccessGrant] = []
     groups: list[str] = []
-    # The fields to change: groups, and one of grants, role and role_in_scopes.
+    # The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
+    # only deactivated.
     update_mask: FieldMask | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
@@ -163,6 +194,10 @@ class UpdateMemberRequest(Message):
     role: str = ""
     # With either of those paths: the member sees all documents in those scopes.
     all_documents: bool = False
+    # The new address. The member keeps their roles, groups, sessions and conversations.
+    email: str = ""
+    # Deactivating a member ends their sessions and apps, and a warning lists their API keys.
+    deactivated: bool = False
 
 
 class UpdateMemberResponse(Message):
@@ -213,6 +248,38 @@ class SignInPolicy(Message):
 
     # A member without a second factor gets no session until they have set one up.
     require_second_factor: bool = False
+    # If it is unset in an update, it stays as it is.
+    sso: SsoPolicy | None = None
+
+
+class SsoPolicy(Message):
+    """Whether members must use single sign-on."""
+
+    # Passwords and invitation links stop working, and so do the sessions and apps that they started.
+    required: bool = False
+    # The addresses of the members whose password keeps working, such as an admin's for emergencies.
+    exempt_members: list[str] = []
+
+
+class RelinkMembersRequest(Message):
+    """The request of the method with this name."""
+
+    # One member. Format: members/{email} or {email}.
+    name: str | None = None
+    # All members.
+    all: bool | None = None
+    # Also forgets the groups that the providers stated. Otherwise rules that deny them keep applying
+    # until the next sign-in.
+    forget_groups: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class RelinkMembersResponse(Message):
+    """The response of the method with this name."""
+
+    # The number of members who were unlinked.
+    count: int = 0
 
 
 class GetSignInPolicyRequest(Message):
@@ -378,6 +445,36 @@ class ChangeSecondFactorResponse(Message):
     session: Session | None = None
     # Each works once in place of a code. They are returned only here.
     recovery_codes: list[str] = []
+
+
+class BeginSingleSignOnRequest(Message):
+    """The request of the method with this name."""
+
+    # The id of the tenant, as in SignInRequest.
+    tenant: str = ""
+
+
+class BeginSingleSignOnResponse(Message):
+    """The response of the method with this name."""
+
+    # The provider's sign-in page.
+    authorization_url: str = ""
+    # For FinishSingleSignOn, within 15 minutes. Keep it in the browser that signs in.
+    attempt: str = ""
+
+
+class FinishSingleSignOnRequest(Message):
+    """The request of the method with this name."""
+
+    attempt: str = ""
+    # The whole address to which the provider sent the browser back.
+    callback_url: str = ""
+
+
+class FinishSingleSignOnResponse(Message):
+    """The response of the method with this name."""
+
+    session: Session | None = None
 
 
 class SignOutRequest(Message):

@@ -333,9 +333,11 @@ type ScopedTokenClaims struct {
 	// The version of the tenant's identity provider, if that issued the access token.
 	ParentProviderVersion int64 `protobuf:"varint,1120,opt,name=parent_provider_version,json=parentProviderVersion,proto3" json:"parent_provider_version,omitempty"`
 	// The verified address that linked that access token to a member.
-	ParentEmail   string `protobuf:"bytes,90,opt,name=parent_email,json=parentEmail,proto3" json:"parent_email,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ParentEmail string `protobuf:"bytes,90,opt,name=parent_email,json=parentEmail,proto3" json:"parent_email,omitempty"`
+	// The id of that member.
+	ParentMemberId string `protobuf:"bytes,1400,opt,name=parent_member_id,json=parentMemberId,proto3" json:"parent_member_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ScopedTokenClaims) Reset() {
@@ -438,6 +440,13 @@ func (x *ScopedTokenClaims) GetParentEmail() string {
 	return ""
 }
 
+func (x *ScopedTokenClaims) GetParentMemberId() string {
+	if x != nil {
+		return x.ParentMemberId
+	}
+	return ""
+}
+
 // A role and where it holds: in one knowledge base, in the knowledge bases of one
 // workspace, or (both empty) in the whole tenant.
 type Grant struct {
@@ -521,7 +530,7 @@ type Reader struct {
 	GroupsIncomplete bool `protobuf:"varint,3,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
 	// The holder of a public key, who passes no rule. Such keys exist only from format 4 on.
 	IsPublic bool `protobuf:"varint,200,opt,name=is_public,json=isPublic,proto3" json:"is_public,omitempty"`
-	// Groups that list the reader in a spelling that grants nothing. They count only in deny lists. Sorted.
+	// Principals that count only in deny lists, such as an unverified address. Sorted.
 	DeniedAs      []string `protobuf:"bytes,810,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6729,7 +6738,13 @@ type GetAccess struct {
 	// Instead of a key or subject: the tenant's identity provider is wanted.
 	IdentityProvider bool `protobuf:"varint,1120,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
 	// Instead of a key or subject: the digest of a session's token.
-	Session       string `protobuf:"bytes,91,opt,name=session,proto3" json:"session,omitempty"`
+	Session string `protobuf:"bytes,91,opt,name=session,proto3" json:"session,omitempty"`
+	// With a subject: what its token says, if an identity provider issued it. It replaces email.
+	Identity *Identity `protobuf:"bytes,1400,opt,name=identity,proto3" json:"identity,omitempty"`
+	// With a subject: the member who created a scoped token. It replaces email.
+	MemberId string `protobuf:"bytes,1401,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// With principals: further ones that count only in deny lists.
+	DeniedAs      []string `protobuf:"bytes,1402,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6813,6 +6828,27 @@ func (x *GetAccess) GetSession() string {
 	return ""
 }
 
+func (x *GetAccess) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *GetAccess) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *GetAccess) GetDeniedAs() []string {
+	if x != nil {
+		return x.DeniedAs
+	}
+	return nil
+}
+
 type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State v1.TenantState         `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.TenantState" json:"state,omitempty"`
@@ -6824,20 +6860,21 @@ type Access struct {
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	// Of the key that was asked for; unset when there is none, or none any more.
 	Key *KeyRecord `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
-	// The tenant has a group directory, or roles that are bound to groups.
+	// The tenant has members, a group directory, or roles that are bound to groups.
 	HasGroups bool `protobuf:"varint,50,opt,name=has_groups,json=hasGroups,proto3" json:"has_groups,omitempty"`
 	// The principals that were asked for, with their groups.
 	Reader *Reader `protobuf:"bytes,51,opt,name=reader,proto3" json:"reader,omitempty"`
 	// Of the app that was asked for; unset when it is not connected. Its member is in member.
 	App *AppAccess `protobuf:"bytes,1240,opt,name=app,proto3" json:"app,omitempty"`
-	// Set if it was asked for, and the tenant has one.
+	// Set if it was asked for, and the tenant has one. Only an internal call gets its client secret.
 	IdentityProvider *v1.IdentityProvider `protobuf:"bytes,1120,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
 	// The address of the member who has the session or the address. Their roles are in grants.
 	Member string `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
 	// When that session ends at the latest.
 	SessionExpireTime *timestamppb.Timestamp `protobuf:"bytes,91,opt,name=session_expire_time,json=sessionExpireTime,proto3" json:"session_expire_time,omitempty"`
 	// The session's use should be recorded with RenewSession.
-	RenewSession  bool `protobuf:"varint,92,opt,name=renew_session,json=renewSession,proto3" json:"renew_session,omitempty"`
+	RenewSession  bool          `protobuf:"varint,92,opt,name=renew_session,json=renewSession,proto3" json:"renew_session,omitempty"`
+	Person        *PersonAccess `protobuf:"bytes,1400,opt,name=person,proto3" json:"person,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6954,6 +6991,13 @@ func (x *Access) GetRenewSession() bool {
 		return x.RenewSession
 	}
 	return false
+}
+
+func (x *Access) GetPerson() *PersonAccess {
+	if x != nil {
+		return x.Person
+	}
+	return nil
 }
 
 // An invitation or reset link whose token the gateway generated.
@@ -7232,6 +7276,8 @@ func (x *BeginSignIn) GetInvitation() string {
 
 type SignInCandidate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty from a node of release 0.6.0, where it is the address.
+	Subject string `protobuf:"bytes,1400,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Empty if there is no such member.
 	Email string `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
 	// Empty if the member has no password.
@@ -7273,6 +7319,13 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
 	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *SignInCandidate) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
 }
 
 func (x *SignInCandidate) GetEmail() string {
@@ -8025,10 +8078,12 @@ func (x *OnboardTenant) GetKeyMac() []byte {
 
 // Makes a key good whose text and MAC the gateway made.
 type CreateKey struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Request       *v1.CreateApiKeyRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
-	Id            string                  `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Mac           []byte                  `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`
+	state   protoimpl.MessageState  `protogen:"open.v1"`
+	Request *v1.CreateApiKeyRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Id      string                  `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Mac     []byte                  `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`
+	// The address in the token of a creator who is no member.
+	CreatorEmail  string `protobuf:"bytes,4,opt,name=creator_email,json=creatorEmail,proto3" json:"creator_email,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8082,6 +8137,13 @@ func (x *CreateKey) GetMac() []byte {
 		return x.Mac
 	}
 	return nil
+}
+
+func (x *CreateKey) GetCreatorEmail() string {
+	if x != nil {
+		return x.CreatorEmail
+	}
+	return ""
 }
 
 type CreatePublicKey struct {
@@ -8826,6 +8888,15 @@ type TenantCall struct {
 	//	*TenantCall_ResolveLlm
 	//	*TenantCall_SetIdentityProvider
 	//	*TenantCall_DeleteIdentityProvider
+	//	*TenantCall_RelinkMembers
+	//	*TenantCall_RecordIdentity
+	//	*TenantCall_StartSsoSession
+	//	*TenantCall_PreviewSignIn
+	//	*TenantCall_BeginRecheck
+	//	*TenantCall_FinishRecheck
+	//	*TenantCall_ListScimResources
+	//	*TenantCall_PutScimResource
+	//	*TenantCall_DeleteScimResource
 	//	*TenantCall_GetConversationSettings
 	//	*TenantCall_UpdateConversationSettings
 	//	*TenantCall_HoldDraft
@@ -9584,6 +9655,87 @@ func (x *TenantCall) GetDeleteIdentityProvider() *v1.DeleteIdentityProviderReque
 	return nil
 }
 
+func (x *TenantCall) GetRelinkMembers() *v1.RelinkMembersRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RelinkMembers); ok {
+			return x.RelinkMembers
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetRecordIdentity() *Identity {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RecordIdentity); ok {
+			return x.RecordIdentity
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetStartSsoSession() *StartSsoSession {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_StartSsoSession); ok {
+			return x.StartSsoSession
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetPreviewSignIn() *PreviewSignIn {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_PreviewSignIn); ok {
+			return x.PreviewSignIn
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetBeginRecheck() *BeginRecheck {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_BeginRecheck); ok {
+			return x.BeginRecheck
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetFinishRecheck() *FinishRecheck {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_FinishRecheck); ok {
+			return x.FinishRecheck
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetListScimResources() *v1.ListScimResourcesRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ListScimResources); ok {
+			return x.ListScimResources
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetPutScimResource() *v1.PutScimResourceRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_PutScimResource); ok {
+			return x.PutScimResource
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetDeleteScimResource() *v1.DeleteScimResourceRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_DeleteScimResource); ok {
+			return x.DeleteScimResource
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetGetConversationSettings() *v1.GetConversationSettingsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_GetConversationSettings); ok {
@@ -10044,6 +10196,43 @@ type TenantCall_DeleteIdentityProvider struct {
 	DeleteIdentityProvider *v1.DeleteIdentityProviderRequest `protobuf:"bytes,1121,opt,name=delete_identity_provider,json=deleteIdentityProvider,proto3,oneof"`
 }
 
+type TenantCall_RelinkMembers struct {
+	RelinkMembers *v1.RelinkMembersRequest `protobuf:"bytes,1400,opt,name=relink_members,json=relinkMembers,proto3,oneof"`
+}
+
+type TenantCall_RecordIdentity struct {
+	// Stores what a verified token says about a member.
+	RecordIdentity *Identity `protobuf:"bytes,1401,opt,name=record_identity,json=recordIdentity,proto3,oneof"`
+}
+
+type TenantCall_StartSsoSession struct {
+	StartSsoSession *StartSsoSession `protobuf:"bytes,1402,opt,name=start_sso_session,json=startSsoSession,proto3,oneof"`
+}
+
+type TenantCall_PreviewSignIn struct {
+	PreviewSignIn *PreviewSignIn `protobuf:"bytes,1403,opt,name=preview_sign_in,json=previewSignIn,proto3,oneof"`
+}
+
+type TenantCall_BeginRecheck struct {
+	BeginRecheck *BeginRecheck `protobuf:"bytes,1404,opt,name=begin_recheck,json=beginRecheck,proto3,oneof"`
+}
+
+type TenantCall_FinishRecheck struct {
+	FinishRecheck *FinishRecheck `protobuf:"bytes,1405,opt,name=finish_recheck,json=finishRecheck,proto3,oneof"`
+}
+
+type TenantCall_ListScimResources struct {
+	ListScimResources *v1.ListScimResourcesRequest `protobuf:"bytes,1406,opt,name=list_scim_resources,json=listScimResources,proto3,oneof"`
+}
+
+type TenantCall_PutScimResource struct {
+	PutScimResource *v1.PutScimResourceRequest `protobuf:"bytes,1407,opt,name=put_scim_resource,json=putScimResource,proto3,oneof"`
+}
+
+type TenantCall_DeleteScimResource struct {
+	DeleteScimResource *v1.DeleteScimResourceRequest `protobuf:"bytes,1408,opt,name=delete_scim_resource,json=deleteScimResource,proto3,oneof"`
+}
+
 type TenantCall_GetConversationSettings struct {
 	GetConversationSettings *v1.GetConversationSettingsRequest `protobuf:"bytes,220,opt,name=get_conversation_settings,json=getConversationSettings,proto3,oneof"`
 }
@@ -10261,6 +10450,24 @@ func (*TenantCall_ResolveLlm) isTenantCall_Operation() {}
 func (*TenantCall_SetIdentityProvider) isTenantCall_Operation() {}
 
 func (*TenantCall_DeleteIdentityProvider) isTenantCall_Operation() {}
+
+func (*TenantCall_RelinkMembers) isTenantCall_Operation() {}
+
+func (*TenantCall_RecordIdentity) isTenantCall_Operation() {}
+
+func (*TenantCall_StartSsoSession) isTenantCall_Operation() {}
+
+func (*TenantCall_PreviewSignIn) isTenantCall_Operation() {}
+
+func (*TenantCall_BeginRecheck) isTenantCall_Operation() {}
+
+func (*TenantCall_FinishRecheck) isTenantCall_Operation() {}
+
+func (*TenantCall_ListScimResources) isTenantCall_Operation() {}
+
+func (*TenantCall_PutScimResource) isTenantCall_Operation() {}
+
+func (*TenantCall_DeleteScimResource) isTenantCall_Operation() {}
 
 func (*TenantCall_GetConversationSettings) isTenantCall_Operation() {}
 
@@ -11436,6 +11643,11 @@ type TenantReply struct {
 	//	*TenantReply_LlmTokens
 	//	*TenantReply_Llm
 	//	*TenantReply_IdentityProvider
+	//	*TenantReply_Relinked
+	//	*TenantReply_SignInPreview
+	//	*TenantReply_RecheckTurn
+	//	*TenantReply_ScimResources
+	//	*TenantReply_ScimResource
 	//	*TenantReply_StorageGrant
 	//	*TenantReply_PlaceLease
 	//	*TenantReply_Recount
@@ -11448,6 +11660,8 @@ type TenantReply struct {
 	//	*TenantReply_WebhookDeliveries
 	//	*TenantReply_Receipt
 	Result isTenantReply_Result `protobuf_oneof:"result"`
+	// Of a removed member: the subjects under which their data is stored.
+	RemovedSubjects []string `protobuf:"bytes,1410,rep,name=removed_subjects,json=removedSubjects,proto3" json:"removed_subjects,omitempty"`
 	// What the caller should know about a change that succeeded.
 	Warnings      []string `protobuf:"bytes,810,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -11752,6 +11966,51 @@ func (x *TenantReply) GetIdentityProvider() *v1.IdentityProvider {
 	return nil
 }
 
+func (x *TenantReply) GetRelinked() *v1.RelinkMembersResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Relinked); ok {
+			return x.Relinked
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetSignInPreview() *v1.FinishTestSignInResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_SignInPreview); ok {
+			return x.SignInPreview
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetRecheckTurn() *RecheckTurn {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_RecheckTurn); ok {
+			return x.RecheckTurn
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetScimResources() *v1.ListScimResourcesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_ScimResources); ok {
+			return x.ScimResources
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetScimResource() *v1.ScimResource {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_ScimResource); ok {
+			return x.ScimResource
+		}
+	}
+	return nil
+}
+
 func (x *TenantReply) GetStorageGrant() *StorageGrant {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_StorageGrant); ok {
@@ -11847,6 +12106,13 @@ func (x *TenantReply) GetReceipt() []byte {
 		if x, ok := x.Result.(*TenantReply_Receipt); ok {
 			return x.Receipt
 		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetRemovedSubjects() []string {
+	if x != nil {
+		return x.RemovedSubjects
 	}
 	return nil
 }
@@ -11979,6 +12245,26 @@ type TenantReply_IdentityProvider struct {
 	IdentityProvider *v1.IdentityProvider `protobuf:"bytes,1120,opt,name=identity_provider,json=identityProvider,proto3,oneof"`
 }
 
+type TenantReply_Relinked struct {
+	Relinked *v1.RelinkMembersResponse `protobuf:"bytes,1400,opt,name=relinked,proto3,oneof"`
+}
+
+type TenantReply_SignInPreview struct {
+	SignInPreview *v1.FinishTestSignInResponse `protobuf:"bytes,1403,opt,name=sign_in_preview,json=signInPreview,proto3,oneof"`
+}
+
+type TenantReply_RecheckTurn struct {
+	RecheckTurn *RecheckTurn `protobuf:"bytes,1404,opt,name=recheck_turn,json=recheckTurn,proto3,oneof"`
+}
+
+type TenantReply_ScimResources struct {
+	ScimResources *v1.ListScimResourcesResponse `protobuf:"bytes,1406,opt,name=scim_resources,json=scimResources,proto3,oneof"`
+}
+
+type TenantReply_ScimResource struct {
+	ScimResource *v1.ScimResource `protobuf:"bytes,1407,opt,name=scim_resource,json=scimResource,proto3,oneof"`
+}
+
 type TenantReply_StorageGrant struct {
 	StorageGrant *StorageGrant `protobuf:"bytes,35,opt,name=storage_grant,json=storageGrant,proto3,oneof"`
 }
@@ -12082,6 +12368,16 @@ func (*TenantReply_LlmTokens) isTenantReply_Result() {}
 func (*TenantReply_Llm) isTenantReply_Result() {}
 
 func (*TenantReply_IdentityProvider) isTenantReply_Result() {}
+
+func (*TenantReply_Relinked) isTenantReply_Result() {}
+
+func (*TenantReply_SignInPreview) isTenantReply_Result() {}
+
+func (*TenantReply_RecheckTurn) isTenantReply_Result() {}
+
+func (*TenantReply_ScimResources) isTenantReply_Result() {}
+
+func (*TenantReply_ScimResource) isTenantReply_Result() {}
 
 func (*TenantReply_StorageGrant) isTenantReply_Result() {}
 
@@ -12969,7 +13265,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xe2\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xe2\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -12990,7 +13286,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06reader\x182 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x120\n" +
 	"\aas_user\x184 \x01(\v2\x17.granary.node.v1.ReaderR\x06asUser\"&\n" +
 	"\fScopedCaller\x12\x16\n" +
-	"\x06filter\x18\x01 \x01(\tR\x06filter\"\x9b\x03\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\"\xc6\x03\n" +
 	"\x11ScopedTokenClaims\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12,\n" +
@@ -13002,7 +13298,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fparent_roles\x18\a \x03(\tR\vparentRoles\x12)\n" +
 	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\x127\n" +
 	"\x17parent_provider_version\x18\xe0\b \x01(\x03R\x15parentProviderVersion\x12!\n" +
-	"\fparent_email\x18Z \x01(\tR\vparentEmail\"\x85\x01\n" +
+	"\fparent_email\x18Z \x01(\tR\vparentEmail\x12)\n" +
+	"\x10parent_member_id\x18\xf8\n" +
+	" \x01(\tR\x0eparentMemberId\"\x85\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12%\n" +
@@ -13467,7 +13765,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xcd\x01\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xc1\x02\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
@@ -13477,7 +13775,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03app\x18\xd8\t \x01(\tR\x03app\x12\x14\n" +
 	"\x05email\x18Z \x01(\tR\x05email\x12,\n" +
 	"\x11identity_provider\x18\xe0\b \x01(\bR\x10identityProvider\x12\x18\n" +
-	"\asession\x18[ \x01(\tR\asession\"\xc2\x04\n" +
+	"\asession\x18[ \x01(\tR\asession\x126\n" +
+	"\bidentity\x18\xf8\n" +
+	" \x01(\v2\x19.granary.node.v1.IdentityR\bidentity\x12\x1c\n" +
+	"\tmember_id\x18\xf9\n" +
+	" \x01(\tR\bmemberId\x12\x1c\n" +
+	"\tdenied_as\x18\xfa\n" +
+	" \x03(\tR\bdeniedAs\"\xfa\x04\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -13491,7 +13795,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x11identity_provider\x18\xe0\b \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\x12\x16\n" +
 	"\x06member\x18Z \x01(\tR\x06member\x12J\n" +
 	"\x13session_expire_time\x18[ \x01(\v2\x1a.google.protobuf.TimestampR\x11sessionExpireTime\x12#\n" +
-	"\rrenew_session\x18\\ \x01(\bR\frenewSession\"T\n" +
+	"\rrenew_session\x18\\ \x01(\bR\frenewSession\x126\n" +
+	"\x06person\x18\xf8\n" +
+	" \x01(\v2\x1d.granary.node.v1.PersonAccessR\x06person\"T\n" +
 	"\rNewInvitation\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x99\x01\n" +
@@ -13515,8 +13821,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12\x1e\n" +
 	"\n" +
 	"invitation\x18\x02 \x01(\tR\n" +
-	"invitation\"\xc2\x01\n" +
-	"\x0fSignInCandidate\x12\x14\n" +
+	"invitation\"\xdd\x01\n" +
+	"\x0fSignInCandidate\x12\x19\n" +
+	"\asubject\x18\xf8\n" +
+	" \x01(\tR\asubject\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\tR\fpasswordHash\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
@@ -13575,11 +13883,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rOnboardTenant\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateTenantRequestR\arequest\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x17\n" +
-	"\akey_mac\x18\x03 \x01(\fR\x06keyMac\"h\n" +
+	"\akey_mac\x18\x03 \x01(\fR\x06keyMac\"\x8d\x01\n" +
 	"\tCreateKey\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateApiKeyRequestR\arequest\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
-	"\x03mac\x18\x03 \x01(\fR\x03mac\"_\n" +
+	"\x03mac\x18\x03 \x01(\fR\x03mac\x12#\n" +
+	"\rcreator_email\x18\x04 \x01(\tR\fcreatorEmail\"_\n" +
 	"\x0fCreatePublicKey\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\".granary.v1.CreatePublicKeyRequestR\arequest\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x81\x01\n" +
@@ -13637,7 +13946,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xa06\n" +
+	"retryAfter\"\xe8;\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -13733,7 +14042,24 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vresolve_llm\x18\xd5\x01 \x01(\v2\x1b.granary.node.v1.ResolveLlmH\x00R\n" +
 	"resolveLlm\x12]\n" +
 	"\x15set_identity_provider\x18\xe0\b \x01(\v2&.granary.v1.SetIdentityProviderRequestH\x00R\x13setIdentityProvider\x12f\n" +
-	"\x18delete_identity_provider\x18\xe1\b \x01(\v2).granary.v1.DeleteIdentityProviderRequestH\x00R\x16deleteIdentityProvider\x12i\n" +
+	"\x18delete_identity_provider\x18\xe1\b \x01(\v2).granary.v1.DeleteIdentityProviderRequestH\x00R\x16deleteIdentityProvider\x12J\n" +
+	"\x0erelink_members\x18\xf8\n" +
+	" \x01(\v2 .granary.v1.RelinkMembersRequestH\x00R\rrelinkMembers\x12E\n" +
+	"\x0frecord_identity\x18\xf9\n" +
+	" \x01(\v2\x19.granary.node.v1.IdentityH\x00R\x0erecordIdentity\x12O\n" +
+	"\x11start_sso_session\x18\xfa\n" +
+	" \x01(\v2 .granary.node.v1.StartSsoSessionH\x00R\x0fstartSsoSession\x12I\n" +
+	"\x0fpreview_sign_in\x18\xfb\n" +
+	" \x01(\v2\x1e.granary.node.v1.PreviewSignInH\x00R\rpreviewSignIn\x12E\n" +
+	"\rbegin_recheck\x18\xfc\n" +
+	" \x01(\v2\x1d.granary.node.v1.BeginRecheckH\x00R\fbeginRecheck\x12H\n" +
+	"\x0efinish_recheck\x18\xfd\n" +
+	" \x01(\v2\x1e.granary.node.v1.FinishRecheckH\x00R\rfinishRecheck\x12W\n" +
+	"\x13list_scim_resources\x18\xfe\n" +
+	" \x01(\v2$.granary.v1.ListScimResourcesRequestH\x00R\x11listScimResources\x12Q\n" +
+	"\x11put_scim_resource\x18\xff\n" +
+	" \x01(\v2\".granary.v1.PutScimResourceRequestH\x00R\x0fputScimResource\x12Z\n" +
+	"\x14delete_scim_resource\x18\x80\v \x01(\v2%.granary.v1.DeleteScimResourceRequestH\x00R\x12deleteScimResource\x12i\n" +
 	"\x19get_conversation_settings\x18\xdc\x01 \x01(\v2*.granary.v1.GetConversationSettingsRequestH\x00R\x17getConversationSettings\x12e\n" +
 	"\x1cupdate_conversation_settings\x18\xdd\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x1aupdateConversationSettings\x12;\n" +
 	"\n" +
@@ -13831,7 +14157,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xc8\x13\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xde\x16\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -13865,7 +14191,17 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
 	"llm_tokens\x18\xc0\x02 \x01(\v2\x11.granary.v1.QuotaH\x00R\tllmTokens\x12/\n" +
 	"\x03llm\x18\xd2\x01 \x01(\v2\x1a.granary.node.v1.TenantLlmH\x00R\x03llm\x12L\n" +
-	"\x11identity_provider\x18\xe0\b \x01(\v2\x1c.granary.v1.IdentityProviderH\x00R\x10identityProvider\x12D\n" +
+	"\x11identity_provider\x18\xe0\b \x01(\v2\x1c.granary.v1.IdentityProviderH\x00R\x10identityProvider\x12@\n" +
+	"\brelinked\x18\xf8\n" +
+	" \x01(\v2!.granary.v1.RelinkMembersResponseH\x00R\brelinked\x12O\n" +
+	"\x0fsign_in_preview\x18\xfb\n" +
+	" \x01(\v2$.granary.v1.FinishTestSignInResponseH\x00R\rsignInPreview\x12B\n" +
+	"\frecheck_turn\x18\xfc\n" +
+	" \x01(\v2\x1c.granary.node.v1.RecheckTurnH\x00R\vrecheckTurn\x12O\n" +
+	"\x0escim_resources\x18\xfe\n" +
+	" \x01(\v2%.granary.v1.ListScimResourcesResponseH\x00R\rscimResources\x12@\n" +
+	"\rscim_resource\x18\xff\n" +
+	" \x01(\v2\x18.granary.v1.ScimResourceH\x00R\fscimResource\x12D\n" +
 	"\rstorage_grant\x18# \x01(\v2\x1d.granary.node.v1.StorageGrantH\x00R\fstorageGrant\x12>\n" +
 	"\vplace_lease\x18$ \x01(\v2\x1b.granary.node.v1.PlaceLeaseH\x00R\n" +
 	"placeLease\x12<\n" +
@@ -13878,7 +14214,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bwebhooks\x18[ \x01(\v2 .granary.v1.ListWebhooksResponseH\x00R\bwebhooks\x12H\n" +
 	"\x10webhook_delivery\x18\\ \x01(\v2\x1b.granary.v1.WebhookDeliveryH\x00R\x0fwebhookDelivery\x12Z\n" +
 	"\x12webhook_deliveries\x18] \x01(\v2).granary.v1.ListWebhookDeliveriesResponseH\x00R\x11webhookDeliveries\x12\x1b\n" +
-	"\areceipt\x18\xb6\x02 \x01(\fH\x00R\areceipt\x12\x1b\n" +
+	"\areceipt\x18\xb6\x02 \x01(\fH\x00R\areceipt\x12*\n" +
+	"\x10removed_subjects\x18\x82\v \x03(\tR\x0fremovedSubjects\x12\x1b\n" +
 	"\bwarnings\x18\xaa\x06 \x03(\tR\bwarningsB\b\n" +
 	"\x06result\">\n" +
 	"\n" +
@@ -14263,95 +14600,110 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.CreateWebhookRequest)(nil),             // 267: granary.v1.CreateWebhookRequest
 	(*v1.RotateWebhookSecretRequest)(nil),       // 268: granary.v1.RotateWebhookSecretRequest
 	(*v1.Webhook)(nil),                          // 269: granary.v1.Webhook
-	(*AppAccess)(nil),                           // 270: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 271: granary.v1.IdentityProvider
-	(*v1.CreateMemberRequest)(nil),              // 272: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 273: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 274: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 275: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 276: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 277: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 278: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 279: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 280: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 281: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 282: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 283: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 284: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 285: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 286: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 287: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 288: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 289: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 290: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 291: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 292: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 293: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 294: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 295: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 296: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 297: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 298: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 299: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 300: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 301: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 302: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 303: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 304: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 305: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 306: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 307: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 308: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 309: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 310: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 311: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 312: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 313: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 314: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 315: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 316: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 317: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 318: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 319: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 320: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 321: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 322: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 323: granary.v1.DeleteIdentityProviderRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 324: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 325: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 326: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 327: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 328: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 329: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 330: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 331: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 332: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 333: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 334: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 335: granary.v1.File
-	(*v1.Tenant)(nil),                           // 336: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 337: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 338: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 339: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 340: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 341: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 342: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 343: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 344: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 345: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 346: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 347: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 348: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 349: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 350: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 351: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 352: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 353: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 354: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 355: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 356: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 357: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 358: granary.v1.Llm
+	(*Identity)(nil),                            // 270: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 271: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 272: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 273: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 274: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 275: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 276: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 277: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 278: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 279: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 280: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 281: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 282: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 283: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 284: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 285: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 286: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 287: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 288: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 289: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 290: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 291: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 292: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 293: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 294: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 295: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 296: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 297: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 298: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 299: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 300: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 301: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 302: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 303: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 304: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 305: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 306: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 307: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 308: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 309: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 310: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 311: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 312: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 313: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 314: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 315: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 316: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 317: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 318: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 319: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 320: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 321: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 322: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 323: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 324: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 325: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 326: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 327: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 328: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 329: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 330: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 331: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 332: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 333: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 334: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 335: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 336: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 337: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 338: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 339: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 340: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 341: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 342: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 343: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 344: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 345: granary.v1.File
+	(*v1.Tenant)(nil),                           // 346: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 347: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 348: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 349: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 350: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 351: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 352: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 353: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 354: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 355: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 356: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 357: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 358: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 359: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 360: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 361: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 362: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 363: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 364: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 365: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 366: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 367: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 368: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 369: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 370: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 371: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 372: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 373: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -14577,203 +14929,219 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	267, // 220: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
 	268, // 221: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
 	269, // 222: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	266, // 223: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 224: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	132, // 225: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 226: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 227: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	270, // 228: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	271, // 229: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	132, // 230: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	130, // 231: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	272, // 232: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 233: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 234: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	273, // 235: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	132, // 236: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	132, // 237: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	130, // 238: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 239: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 240: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	274, // 241: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	132, // 242: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	275, // 243: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	276, // 244: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	277, // 245: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	278, // 246: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	279, // 247: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 248: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	132, // 249: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	132, // 250: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	130, // 251: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	130, // 252: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 253: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	280, // 254: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	281, // 255: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 256: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 257: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 258: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 259: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	282, // 260: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 261: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 262: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 263: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 264: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	283, // 265: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	284, // 266: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	285, // 267: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 268: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	286, // 269: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	287, // 270: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 271: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	288, // 272: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	289, // 273: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	290, // 274: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 275: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	291, // 276: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	292, // 277: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 278: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	293, // 279: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	294, // 280: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	295, // 281: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 282: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	296, // 283: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 284: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 285: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 286: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 287: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 288: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 289: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	297, // 290: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	298, // 291: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	299, // 292: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 293: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 294: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	300, // 295: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	301, // 296: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	302, // 297: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	303, // 298: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	304, // 299: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	305, // 300: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	306, // 301: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	307, // 302: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	308, // 303: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	309, // 304: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	276, // 305: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	310, // 306: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	311, // 307: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	312, // 308: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	313, // 309: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	314, // 310: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	315, // 311: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 312: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	316, // 313: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 314: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	317, // 315: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 316: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 317: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	318, // 318: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 319: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 320: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 321: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 322: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	110, // 323: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	109, // 324: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	319, // 325: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	320, // 326: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	321, // 327: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 328: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	322, // 329: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	323, // 330: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	324, // 331: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	325, // 332: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 333: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 334: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 335: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	326, // 336: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 337: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	327, // 338: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	328, // 339: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	329, // 340: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	330, // 341: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 342: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	331, // 343: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	332, // 344: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	333, // 345: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 346: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	334, // 347: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 348: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	335, // 349: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	264, // 350: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	308, // 351: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	287, // 352: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 353: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	132, // 354: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	140, // 355: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 356: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 357: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	132, // 358: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	130, // 359: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 360: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	336, // 361: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 362: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	337, // 363: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 364: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 365: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	338, // 366: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	339, // 367: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	340, // 368: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	341, // 369: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	342, // 370: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	343, // 371: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 372: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	344, // 373: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 374: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	345, // 375: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 376: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	299, // 377: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	346, // 378: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	308, // 379: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	347, // 380: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	348, // 381: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	349, // 382: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	350, // 383: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 384: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	351, // 385: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	352, // 386: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 387: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	271, // 388: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	91,  // 389: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 390: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	353, // 391: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	325, // 392: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 393: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 394: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	354, // 395: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	355, // 396: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	356, // 397: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	357, // 398: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	358, // 399: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 400: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	114, // 401: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	113, // 402: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	123, // 403: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	124, // 404: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	125, // 405: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	114, // 406: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	126, // 407: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	111, // 408: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	127, // 409: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	128, // 410: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	132, // 411: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	129, // 412: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	135, // 413: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	115, // 414: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	415, // [415:415] is the sub-list for method output_type
-	415, // [415:415] is the sub-list for method input_type
-	415, // [415:415] is the sub-list for extension type_name
-	415, // [415:415] is the sub-list for extension extendee
-	0,   // [0:415] is the sub-list for field type_name
+	270, // 223: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	266, // 224: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 225: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	132, // 226: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 227: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 228: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	271, // 229: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	272, // 230: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	132, // 231: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	273, // 232: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	130, // 233: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	274, // 234: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 235: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 236: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	275, // 237: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	132, // 238: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	132, // 239: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	130, // 240: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 241: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 242: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	276, // 243: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	132, // 244: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	277, // 245: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	278, // 246: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	279, // 247: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	280, // 248: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	281, // 249: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 250: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	132, // 251: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	132, // 252: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	130, // 253: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	130, // 254: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 255: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	282, // 256: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	283, // 257: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 258: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 259: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 260: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 261: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	284, // 262: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 263: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 264: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 265: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 266: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	285, // 267: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	286, // 268: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	287, // 269: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 270: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	288, // 271: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	289, // 272: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 273: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	290, // 274: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	291, // 275: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	292, // 276: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 277: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	293, // 278: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	294, // 279: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 280: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	295, // 281: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	296, // 282: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	297, // 283: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 284: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	298, // 285: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 286: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 287: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 288: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 289: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 290: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 291: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	299, // 292: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	300, // 293: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	301, // 294: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 295: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 296: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	302, // 297: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	303, // 298: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	304, // 299: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	305, // 300: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	306, // 301: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	307, // 302: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	308, // 303: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	309, // 304: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	310, // 305: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	311, // 306: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	278, // 307: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	312, // 308: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	313, // 309: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	314, // 310: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	315, // 311: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	316, // 312: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	317, // 313: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 314: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	318, // 315: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 316: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	319, // 317: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 318: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 319: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	320, // 320: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 321: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 322: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 323: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 324: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	110, // 325: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	109, // 326: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	321, // 327: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	322, // 328: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	323, // 329: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 330: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	324, // 331: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	325, // 332: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	326, // 333: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	270, // 334: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	327, // 335: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	328, // 336: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	329, // 337: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	330, // 338: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	331, // 339: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	332, // 340: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	333, // 341: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	334, // 342: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	335, // 343: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 344: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 345: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 346: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	336, // 347: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 348: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	337, // 349: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	338, // 350: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	339, // 351: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	340, // 352: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 353: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	341, // 354: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	342, // 355: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	343, // 356: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 357: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	344, // 358: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 359: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	345, // 360: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	264, // 361: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	310, // 362: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	289, // 363: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 364: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	132, // 365: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	140, // 366: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 367: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 368: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	132, // 369: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	130, // 370: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 371: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	346, // 372: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 373: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	347, // 374: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 375: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 376: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	348, // 377: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	349, // 378: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	350, // 379: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	351, // 380: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	352, // 381: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	353, // 382: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 383: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	354, // 384: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 385: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	355, // 386: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 387: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	301, // 388: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	356, // 389: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	310, // 390: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	357, // 391: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	358, // 392: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	359, // 393: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	360, // 394: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 395: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	361, // 396: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	362, // 397: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 398: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	272, // 399: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	363, // 400: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	364, // 401: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	365, // 402: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	366, // 403: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	367, // 404: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	91,  // 405: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 406: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	368, // 407: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	335, // 408: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 409: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 410: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	369, // 411: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	370, // 412: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	371, // 413: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	372, // 414: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	373, // 415: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 416: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	114, // 417: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	113, // 418: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	123, // 419: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	124, // 420: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	125, // 421: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	114, // 422: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	126, // 423: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	111, // 424: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	127, // 425: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	128, // 426: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	132, // 427: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	129, // 428: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	135, // 429: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	115, // 430: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	431, // [431:431] is the sub-list for method output_type
+	431, // [431:431] is the sub-list for method input_type
+	431, // [431:431] is the sub-list for extension type_name
+	431, // [431:431] is the sub-list for extension extendee
+	0,   // [0:431] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -14782,6 +15150,7 @@ func file_granary_node_v1_node_proto_init() {
 		return
 	}
 	file_granary_node_v1_apps_proto_init()
+	file_granary_node_v1_identities_proto_init()
 	file_granary_node_v1_node_proto_msgTypes[15].OneofWrappers = []any{}
 	file_granary_node_v1_node_proto_msgTypes[42].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
@@ -15034,6 +15403,15 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResolveLlm)(nil),
 		(*TenantCall_SetIdentityProvider)(nil),
 		(*TenantCall_DeleteIdentityProvider)(nil),
+		(*TenantCall_RelinkMembers)(nil),
+		(*TenantCall_RecordIdentity)(nil),
+		(*TenantCall_StartSsoSession)(nil),
+		(*TenantCall_PreviewSignIn)(nil),
+		(*TenantCall_BeginRecheck)(nil),
+		(*TenantCall_FinishRecheck)(nil),
+		(*TenantCall_ListScimResources)(nil),
+		(*TenantCall_PutScimResource)(nil),
+		(*TenantCall_DeleteScimResource)(nil),
 		(*TenantCall_GetConversationSettings)(nil),
 		(*TenantCall_UpdateConversationSettings)(nil),
 		(*TenantCall_HoldDraft)(nil),
@@ -15081,6 +15459,11 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_LlmTokens)(nil),
 		(*TenantReply_Llm)(nil),
 		(*TenantReply_IdentityProvider)(nil),
+		(*TenantReply_Relinked)(nil),
+		(*TenantReply_SignInPreview)(nil),
+		(*TenantReply_RecheckTurn)(nil),
+		(*TenantReply_ScimResources)(nil),
+		(*TenantReply_ScimResource)(nil),
 		(*TenantReply_StorageGrant)(nil),
 		(*TenantReply_PlaceLease)(nil),
 		(*TenantReply_Recount)(nil),

@@ -34,6 +34,12 @@ const (
 	// IdentityProviderServiceDeleteIdentityProviderProcedure is the procedure name of the
 	// IdentityProviderService's DeleteIdentityProvider RPC.
 	IdentityProviderServiceDeleteIdentityProviderProcedure = "/granary.v1.IdentityProviderService/DeleteIdentityProvider"
+	// IdentityProviderServiceBeginTestSignInProcedure is the procedure name of the
+	// IdentityProviderService's BeginTestSignIn RPC.
+	IdentityProviderServiceBeginTestSignInProcedure = "/granary.v1.IdentityProviderService/BeginTestSignIn"
+	// IdentityProviderServiceFinishTestSignInProcedure is the procedure name of the
+	// IdentityProviderService's FinishTestSignIn RPC.
+	IdentityProviderServiceFinishTestSignInProcedure = "/granary.v1.IdentityProviderService/FinishTestSignIn"
 )
 
 var (
@@ -61,6 +67,20 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	identityProviderServiceBeginTestSignInSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_identity_provider_proto.Services().ByName("IdentityProviderService").Methods().ByName("BeginTestSignIn"),
+			Procedure:  IdentityProviderServiceBeginTestSignInProcedure,
+		}
+	})
+	identityProviderServiceFinishTestSignInSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_identity_provider_proto.Services().ByName("IdentityProviderService").Methods().ByName("FinishTestSignIn"),
+			Procedure:  IdentityProviderServiceFinishTestSignInProcedure,
+		}
+	})
 )
 
 // IdentityProviderServiceClient is a client for the granary.v1.IdentityProviderService service.
@@ -73,7 +93,14 @@ type IdentityProviderServiceClient interface {
 	// IDENTITY_PROVIDER_FORBIDDEN).
 	SetIdentityProvider(context.Context, *v1.SetIdentityProviderRequest) (*v1.SetIdentityProviderResponse, error)
 	// Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
+	// Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
 	DeleteIdentityProvider(context.Context, *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error)
+	// Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
+	// Errors: those of SetIdentityProvider.
+	BeginTestSignIn(context.Context, *v1.BeginTestSignInRequest) (*v1.BeginTestSignInResponse, error)
+	// Returns the claims of a test sign-in, and the access that they would give. It stores nothing, and
+	// starts no session. Errors: FAILED_PRECONDITION (SSO_FAILED).
+	FinishTestSignIn(context.Context, *v1.FinishTestSignInRequest) (*v1.FinishTestSignInResponse, error)
 }
 
 // NewIdentityProviderServiceClient constructs a client for the granary.v1.IdentityProviderService
@@ -93,7 +120,14 @@ type IdentityProviderServiceHandler interface {
 	// IDENTITY_PROVIDER_FORBIDDEN).
 	SetIdentityProvider(context.Context, *v1.SetIdentityProviderRequest) (*v1.SetIdentityProviderResponse, error)
 	// Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
+	// Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
 	DeleteIdentityProvider(context.Context, *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error)
+	// Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
+	// Errors: those of SetIdentityProvider.
+	BeginTestSignIn(context.Context, *v1.BeginTestSignInRequest) (*v1.BeginTestSignInResponse, error)
+	// Returns the claims of a test sign-in, and the access that they would give. It stores nothing, and
+	// starts no session. Errors: FAILED_PRECONDITION (SSO_FAILED).
+	FinishTestSignIn(context.Context, *v1.FinishTestSignInRequest) (*v1.FinishTestSignInResponse, error)
 }
 
 // RegisterIdentityProviderServiceHandler registers svc as the granary.v1.IdentityProviderService
@@ -104,6 +138,8 @@ func RegisterIdentityProviderServiceHandler(server *connect.Server, svc Identity
 		connect.Method{Spec: identityProviderServiceGetIdentityProviderSpec(), Handler: adapter.getIdentityProvider},
 		connect.Method{Spec: identityProviderServiceSetIdentityProviderSpec(), Handler: adapter.setIdentityProvider},
 		connect.Method{Spec: identityProviderServiceDeleteIdentityProviderSpec(), Handler: adapter.deleteIdentityProvider},
+		connect.Method{Spec: identityProviderServiceBeginTestSignInSpec(), Handler: adapter.beginTestSignIn},
+		connect.Method{Spec: identityProviderServiceFinishTestSignInSpec(), Handler: adapter.finishTestSignIn},
 	)
 }
 
@@ -120,6 +156,14 @@ func (UnimplementedIdentityProviderServiceHandler) SetIdentityProvider(context.C
 
 func (UnimplementedIdentityProviderServiceHandler) DeleteIdentityProvider(context.Context, *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.IdentityProviderService.DeleteIdentityProvider is not implemented")
+}
+
+func (UnimplementedIdentityProviderServiceHandler) BeginTestSignIn(context.Context, *v1.BeginTestSignInRequest) (*v1.BeginTestSignInResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.IdentityProviderService.BeginTestSignIn is not implemented")
+}
+
+func (UnimplementedIdentityProviderServiceHandler) FinishTestSignIn(context.Context, *v1.FinishTestSignInRequest) (*v1.FinishTestSignInResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.IdentityProviderService.FinishTestSignIn is not implemented")
 }
 
 type identityProviderServiceClient struct {
@@ -145,6 +189,22 @@ func (c *identityProviderServiceClient) SetIdentityProvider(ctx context.Context,
 func (c *identityProviderServiceClient) DeleteIdentityProvider(ctx context.Context, req *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, identityProviderServiceDeleteIdentityProviderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *identityProviderServiceClient) BeginTestSignIn(ctx context.Context, req *v1.BeginTestSignInRequest) (*v1.BeginTestSignInResponse, error) {
+	var res v1.BeginTestSignInResponse
+	if err := c.client.CallUnary(ctx, identityProviderServiceBeginTestSignInSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *identityProviderServiceClient) FinishTestSignIn(ctx context.Context, req *v1.FinishTestSignInRequest) (*v1.FinishTestSignInResponse, error) {
+	var res v1.FinishTestSignInResponse
+	if err := c.client.CallUnary(ctx, identityProviderServiceFinishTestSignInSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -184,6 +244,30 @@ func (h identityProviderServiceHandler) deleteIdentityProvider(ctx context.Conte
 		return err
 	}
 	res, err := h.svc.DeleteIdentityProvider(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h identityProviderServiceHandler) beginTestSignIn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BeginTestSignInRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BeginTestSignIn(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h identityProviderServiceHandler) finishTestSignIn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FinishTestSignInRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.FinishTestSignIn(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,9 @@ const (
 	MemberServiceResetMemberSecondFactorProcedure = "/granary.v1.MemberService/ResetMemberSecondFactor"
 	// MemberServiceDeleteMemberProcedure is the procedure name of the MemberService's DeleteMember RPC.
 	MemberServiceDeleteMemberProcedure = "/granary.v1.MemberService/DeleteMember"
+	// MemberServiceRelinkMembersProcedure is the procedure name of the MemberService's RelinkMembers
+	// RPC.
+	MemberServiceRelinkMembersProcedure = "/granary.v1.MemberService/RelinkMembers"
 	// MemberServiceGetSignInPolicyProcedure is the procedure name of the MemberService's
 	// GetSignInPolicy RPC.
 	MemberServiceGetSignInPolicyProcedure = "/granary.v1.MemberService/GetSignInPolicy"
@@ -75,6 +78,12 @@ const (
 	// SessionServiceChangeSecondFactorProcedure is the procedure name of the SessionService's
 	// ChangeSecondFactor RPC.
 	SessionServiceChangeSecondFactorProcedure = "/granary.v1.SessionService/ChangeSecondFactor"
+	// SessionServiceBeginSingleSignOnProcedure is the procedure name of the SessionService's
+	// BeginSingleSignOn RPC.
+	SessionServiceBeginSingleSignOnProcedure = "/granary.v1.SessionService/BeginSingleSignOn"
+	// SessionServiceFinishSingleSignOnProcedure is the procedure name of the SessionService's
+	// FinishSingleSignOn RPC.
+	SessionServiceFinishSingleSignOnProcedure = "/granary.v1.SessionService/FinishSingleSignOn"
 	// SessionServiceSignOutProcedure is the procedure name of the SessionService's SignOut RPC.
 	SessionServiceSignOutProcedure = "/granary.v1.SessionService/SignOut"
 )
@@ -141,6 +150,13 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	memberServiceRelinkMembersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("RelinkMembers"),
+			Procedure:  MemberServiceRelinkMembersProcedure,
+		}
+	})
 	memberServiceGetSignInPolicySpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -190,7 +206,8 @@ type MemberServiceClient interface {
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.GetMemberResponse, error)
 	// Lists the members, ordered by email address.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
-	// Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
+	// Changes a member's roles, groups or address, or deactivates them. Errors: NOT_FOUND
+	// (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND), ALREADY_EXISTS (MEMBER_EXISTS).
 	UpdateMember(context.Context, *v1.UpdateMemberRequest) (*v1.UpdateMemberResponse, error)
 	// Ends a member's password, sessions and previous link, and returns a link with which they set a
 	// new password. Their second factor stays, and their account shows the reset.
@@ -204,10 +221,14 @@ type MemberServiceClient interface {
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)
+	// Unlinks members from their accounts at identity providers, so that the next account that signs in
+	// with their address becomes theirs. Their sessions of single sign-on end. Errors: NOT_FOUND
+	// (MEMBER_NOT_FOUND).
+	RelinkMembers(context.Context, *v1.RelinkMembersRequest) (*v1.RelinkMembersResponse, error)
 	// Returns the tenant's rules for signing in with a password.
 	GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error)
 	// Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
-	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED, SSO_UNTESTED), NOT_FOUND (MEMBER_NOT_FOUND).
 	UpdateSignInPolicy(context.Context, *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error)
 	// Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
 	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
@@ -238,7 +259,8 @@ type MemberServiceHandler interface {
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.GetMemberResponse, error)
 	// Lists the members, ordered by email address.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
-	// Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
+	// Changes a member's roles, groups or address, or deactivates them. Errors: NOT_FOUND
+	// (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND), ALREADY_EXISTS (MEMBER_EXISTS).
 	UpdateMember(context.Context, *v1.UpdateMemberRequest) (*v1.UpdateMemberResponse, error)
 	// Ends a member's password, sessions and previous link, and returns a link with which they set a
 	// new password. Their second factor stays, and their account shows the reset.
@@ -252,10 +274,14 @@ type MemberServiceHandler interface {
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)
+	// Unlinks members from their accounts at identity providers, so that the next account that signs in
+	// with their address becomes theirs. Their sessions of single sign-on end. Errors: NOT_FOUND
+	// (MEMBER_NOT_FOUND).
+	RelinkMembers(context.Context, *v1.RelinkMembersRequest) (*v1.RelinkMembersResponse, error)
 	// Returns the tenant's rules for signing in with a password.
 	GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error)
 	// Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
-	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED, SSO_UNTESTED), NOT_FOUND (MEMBER_NOT_FOUND).
 	UpdateSignInPolicy(context.Context, *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error)
 	// Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
 	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
@@ -278,6 +304,7 @@ func RegisterMemberServiceHandler(server *connect.Server, svc MemberServiceHandl
 		connect.Method{Spec: memberServiceResetMemberPasswordSpec(), Handler: adapter.resetMemberPassword},
 		connect.Method{Spec: memberServiceResetMemberSecondFactorSpec(), Handler: adapter.resetMemberSecondFactor},
 		connect.Method{Spec: memberServiceDeleteMemberSpec(), Handler: adapter.deleteMember},
+		connect.Method{Spec: memberServiceRelinkMembersSpec(), Handler: adapter.relinkMembers},
 		connect.Method{Spec: memberServiceGetSignInPolicySpec(), Handler: adapter.getSignInPolicy},
 		connect.Method{Spec: memberServiceUpdateSignInPolicySpec(), Handler: adapter.updateSignInPolicy},
 		connect.Method{Spec: memberServiceListSourceAccountsSpec(), Handler: adapter.listSourceAccounts},
@@ -318,6 +345,10 @@ func (UnimplementedMemberServiceHandler) ResetMemberSecondFactor(context.Context
 
 func (UnimplementedMemberServiceHandler) DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.DeleteMember is not implemented")
+}
+
+func (UnimplementedMemberServiceHandler) RelinkMembers(context.Context, *v1.RelinkMembersRequest) (*v1.RelinkMembersResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.RelinkMembers is not implemented")
 }
 
 func (UnimplementedMemberServiceHandler) GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error) {
@@ -399,6 +430,14 @@ func (c *memberServiceClient) ResetMemberSecondFactor(ctx context.Context, req *
 func (c *memberServiceClient) DeleteMember(ctx context.Context, req *v1.DeleteMemberRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, memberServiceDeleteMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *memberServiceClient) RelinkMembers(ctx context.Context, req *v1.RelinkMembersRequest) (*v1.RelinkMembersResponse, error) {
+	var res v1.RelinkMembersResponse
+	if err := c.client.CallUnary(ctx, memberServiceRelinkMembersSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -534,6 +573,18 @@ func (h memberServiceHandler) deleteMember(ctx context.Context, _ connect.Spec, 
 	return stream.Send(res)
 }
 
+func (h memberServiceHandler) relinkMembers(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RelinkMembersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RelinkMembers(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
 func (h memberServiceHandler) getSignInPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
 	var req v1.GetSignInPolicyRequest
 	if err := stream.Receive(&req); err != nil {
@@ -625,6 +676,20 @@ var (
 			Procedure:  SessionServiceChangeSecondFactorProcedure,
 		}
 	})
+	sessionServiceBeginSingleSignOnSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("SessionService").Methods().ByName("BeginSingleSignOn"),
+			Procedure:  SessionServiceBeginSingleSignOnProcedure,
+		}
+	})
+	sessionServiceFinishSingleSignOnSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("SessionService").Methods().ByName("FinishSingleSignOn"),
+			Procedure:  SessionServiceFinishSingleSignOnProcedure,
+		}
+	})
 	sessionServiceSignOutSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -658,6 +723,13 @@ type SessionServiceClient interface {
 	// Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
 	// their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
 	ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error)
+	// Starts a sign-in at the tenant's identity provider, which must have a preset. Send the browser to
+	// the returned URL. Errors: FAILED_PRECONDITION (SSO_FAILED).
+	BeginSingleSignOn(context.Context, *v1.BeginSingleSignOnRequest) (*v1.BeginSingleSignOnResponse, error)
+	// Redeems the provider's code, records the person as a member, and starts a session. Errors:
+	// FAILED_PRECONDITION (SSO_FAILED), PERMISSION_DENIED (SSO_REJECTED, MEMBER_DEACTIVATED),
+	// RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+	FinishSingleSignOn(context.Context, *v1.FinishSingleSignOnRequest) (*v1.FinishSingleSignOnResponse, error)
 	// Ends a session on every node within one second. Succeeds if the session does not exist.
 	SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error)
 }
@@ -691,6 +763,13 @@ type SessionServiceHandler interface {
 	// Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
 	// their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
 	ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error)
+	// Starts a sign-in at the tenant's identity provider, which must have a preset. Send the browser to
+	// the returned URL. Errors: FAILED_PRECONDITION (SSO_FAILED).
+	BeginSingleSignOn(context.Context, *v1.BeginSingleSignOnRequest) (*v1.BeginSingleSignOnResponse, error)
+	// Redeems the provider's code, records the person as a member, and starts a session. Errors:
+	// FAILED_PRECONDITION (SSO_FAILED), PERMISSION_DENIED (SSO_REJECTED, MEMBER_DEACTIVATED),
+	// RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+	FinishSingleSignOn(context.Context, *v1.FinishSingleSignOnRequest) (*v1.FinishSingleSignOnResponse, error)
 	// Ends a session on every node within one second. Succeeds if the session does not exist.
 	SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error)
 }
@@ -706,6 +785,8 @@ func RegisterSessionServiceHandler(server *connect.Server, svc SessionServiceHan
 		connect.Method{Spec: sessionServiceChangePasswordSpec(), Handler: adapter.changePassword},
 		connect.Method{Spec: sessionServicePrepareSecondFactorSpec(), Handler: adapter.prepareSecondFactor},
 		connect.Method{Spec: sessionServiceChangeSecondFactorSpec(), Handler: adapter.changeSecondFactor},
+		connect.Method{Spec: sessionServiceBeginSingleSignOnSpec(), Handler: adapter.beginSingleSignOn},
+		connect.Method{Spec: sessionServiceFinishSingleSignOnSpec(), Handler: adapter.finishSingleSignOn},
 		connect.Method{Spec: sessionServiceSignOutSpec(), Handler: adapter.signOut},
 	)
 }
@@ -735,6 +816,14 @@ func (UnimplementedSessionServiceHandler) PrepareSecondFactor(context.Context, *
 
 func (UnimplementedSessionServiceHandler) ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.ChangeSecondFactor is not implemented")
+}
+
+func (UnimplementedSessionServiceHandler) BeginSingleSignOn(context.Context, *v1.BeginSingleSignOnRequest) (*v1.BeginSingleSignOnResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.BeginSingleSignOn is not implemented")
+}
+
+func (UnimplementedSessionServiceHandler) FinishSingleSignOn(context.Context, *v1.FinishSingleSignOnRequest) (*v1.FinishSingleSignOnResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.FinishSingleSignOn is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error) {
@@ -788,6 +877,22 @@ func (c *sessionServiceClient) PrepareSecondFactor(ctx context.Context, req *v1.
 func (c *sessionServiceClient) ChangeSecondFactor(ctx context.Context, req *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error) {
 	var res v1.ChangeSecondFactorResponse
 	if err := c.client.CallUnary(ctx, sessionServiceChangeSecondFactorSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) BeginSingleSignOn(ctx context.Context, req *v1.BeginSingleSignOnRequest) (*v1.BeginSingleSignOnResponse, error) {
+	var res v1.BeginSingleSignOnResponse
+	if err := c.client.CallUnary(ctx, sessionServiceBeginSingleSignOnSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) FinishSingleSignOn(ctx context.Context, req *v1.FinishSingleSignOnRequest) (*v1.FinishSingleSignOnResponse, error) {
+	var res v1.FinishSingleSignOnResponse
+	if err := c.client.CallUnary(ctx, sessionServiceFinishSingleSignOnSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -869,6 +974,30 @@ func (h sessionServiceHandler) changeSecondFactor(ctx context.Context, _ connect
 		return err
 	}
 	res, err := h.svc.ChangeSecondFactor(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) beginSingleSignOn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BeginSingleSignOnRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BeginSingleSignOn(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) finishSingleSignOn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FinishSingleSignOnRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.FinishSingleSignOn(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,7 @@ export type WhoAmIResponse = Message<"granary.v1.WhoAmIResponse"> & {
   member: string;
 
   /**
-   * The credential is a session of SessionService, and not a token of single sign-on.
+   * The credential is a session that began with a password, and not with single sign-on.
    *
    * @generated from field: bool password_session = 91;
    */

@@ -203,7 +203,7 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   principal: string;
 
   /**
-   * The credential type: token, provider_token, api_key, scoped_token, session, password, app or operator.
+   * The credential type: token, provider_token, api_key, scoped_token, session, password, sso, app or operator.
    *
    * @generated from field: string credential = 4;
    */

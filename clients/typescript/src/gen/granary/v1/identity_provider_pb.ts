@@ -6,17 +6,19 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { EmptySchema, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_empty, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { AccessGrant } from "./access_pb.js";
+import { file_granary_v1_access } from "./access_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/identity_provider.proto.
  */
 export const file_granary_v1_identity_provider: GenFile = /*@__PURE__*/
-  fileDesc("CiJncmFuYXJ5L3YxL2lkZW50aXR5X3Byb3ZpZGVyLnByb3RvEgpncmFuYXJ5LnYxIqAEChBJZGVudGl0eVByb3ZpZGVyEg4KBmlzc3VlchgBIAEoCRIQCghhdWRpZW5jZRgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEQoJY2xpZW50X2lkGAQgASgJEg4KBnNjb3BlcxgFIAMoCRJACgpwYXJhbWV0ZXJzGAYgAygLMiwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyLlBhcmFtZXRlcnNFbnRyeRIUCgx1c2VfaWRfdG9rZW4YByABKAgSFQoNc3ViamVjdF9jbGFpbRgIIAEoCRITCgtyb2xlc19jbGFpbRgJIAEoCRIUCgxncm91cHNfY2xhaW0YCiABKAkSEwoLZW1haWxfY2xhaW0YCyABKAkSNgoFcm9sZXMYDCADKAsyJy5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXIuUm9sZXNFbnRyeRI4CgllbmRwb2ludHMYDSABKAsyJS5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXJFbmRwb2ludHMSLwoLdXBkYXRlX3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wGjEKD1BhcmFtZXRlcnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGiwKClJvbGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKdAQoZSWRlbnRpdHlQcm92aWRlckVuZHBvaW50cxIVCg1hdXRob3JpemF0aW9uGAEgASgJEg0KBXRva2VuGAIgASgJEhIKCnJldm9jYXRpb24YAyABKAkSEwoLZW5kX3Nlc3Npb24YBCABKAkSGwoTaWRfdG9rZW5fYWxnb3JpdGhtcxgFIAMoCRIUCgxzZW5kc19pc3N1ZXIYBiABKAgiHAoaR2V0SWRlbnRpdHlQcm92aWRlclJlcXVlc3QirQEKG0dldElkZW50aXR5UHJvdmlkZXJSZXNwb25zZRI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlchIUCgxyZWRpcmVjdF91cmkYAiABKAkSFwoPdGVuYW50X2F1ZGllbmNlGAMgASgJEhMKC3NpZ25faW5fdXJsGAQgASgJEhEKCWZvcmJpZGRlbhgFIAEoCCJpChpTZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlchISCgpyZXF1ZXN0X2lkGAIgASgJIlYKG1NldElkZW50aXR5UHJvdmlkZXJSZXNwb25zZRI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlciIzCh1EZWxldGVJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJMtUCChdJZGVudGl0eVByb3ZpZGVyU2VydmljZRJrChNHZXRJZGVudGl0eVByb3ZpZGVyEiYuZ3JhbmFyeS52MS5HZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBonLmdyYW5hcnkudjEuR2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlIgOQAgESawoTU2V0SWRlbnRpdHlQcm92aWRlchImLmdyYW5hcnkudjEuU2V0SWRlbnRpdHlQcm92aWRlclJlcXVlc3QaJy5ncmFuYXJ5LnYxLlNldElkZW50aXR5UHJvdmlkZXJSZXNwb25zZSIDkAICEmAKFkRlbGV0ZUlkZW50aXR5UHJvdmlkZXISKS5ncmFuYXJ5LnYxLkRlbGV0ZUlkZW50aXR5UHJvdmlkZXJSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp]);
+  fileDesc("CiJncmFuYXJ5L3YxL2lkZW50aXR5X3Byb3ZpZGVyLnByb3RvEgpncmFuYXJ5LnYxIqMFChBJZGVudGl0eVByb3ZpZGVyEg4KBmlzc3VlchgBIAEoCRIQCghhdWRpZW5jZRgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEQoJY2xpZW50X2lkGAQgASgJEg4KBnNjb3BlcxgFIAMoCRJACgpwYXJhbWV0ZXJzGAYgAygLMiwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyLlBhcmFtZXRlcnNFbnRyeRIUCgx1c2VfaWRfdG9rZW4YByABKAgSFQoNc3ViamVjdF9jbGFpbRgIIAEoCRITCgtyb2xlc19jbGFpbRgJIAEoCRIUCgxncm91cHNfY2xhaW0YCiABKAkSEwoLZW1haWxfY2xhaW0YCyABKAkSNgoFcm9sZXMYDCADKAsyJy5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXIuUm9sZXNFbnRyeRI4CgllbmRwb2ludHMYDSABKAsyJS5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXJFbmRwb2ludHMSLwoLdXBkYXRlX3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnByZXNldBgPIAEoCRIaCg1jbGllbnRfc2VjcmV0GBAgASgJQgOAAQESGQoRaGFzX2NsaWVudF9zZWNyZXQYESABKAgSEwoLdHJ1c3RfZW1haWwYEiABKAgSDwoHZG9tYWlucxgTIAMoCRIUCgxkZWZhdWx0X3JvbGUYFCABKAkaMQoPUGFyYW1ldGVyc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaLAoKUm9sZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIscBChlJZGVudGl0eVByb3ZpZGVyRW5kcG9pbnRzEhUKDWF1dGhvcml6YXRpb24YASABKAkSDQoFdG9rZW4YAiABKAkSEgoKcmV2b2NhdGlvbhgDIAEoCRITCgtlbmRfc2Vzc2lvbhgEIAEoCRIbChNpZF90b2tlbl9hbGdvcml0aG1zGAUgAygJEhQKDHNlbmRzX2lzc3VlchgGIAEoCBIQCgh1c2VyaW5mbxgHIAEoCRIWCg5kZWZhdWx0X3Njb3BlcxgIIAMoCSIcChpHZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdCK/AQobR2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlEjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyEhQKDHJlZGlyZWN0X3VyaRgCIAEoCRIXCg90ZW5hbnRfYXVkaWVuY2UYAyABKAkSEwoLc2lnbl9pbl91cmwYBCABKAkSEQoJZm9yYmlkZGVuGAUgASgIEhAKCHNjaW1fdXJsGAYgASgJImkKGlNldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0EjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyEhIKCnJlcXVlc3RfaWQYAiABKAkiVgobU2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlEjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyIjMKHURlbGV0ZUlkZW50aXR5UHJvdmlkZXJSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkiUQoWQmVnaW5UZXN0U2lnbkluUmVxdWVzdBI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlciJPChdCZWdpblRlc3RTaWduSW5SZXNwb25zZRIeChFhdXRob3JpemF0aW9uX3VybBgBIAEoCUIDgAEBEhQKB2F0dGVtcHQYAiABKAlCA4ABASJKChdGaW5pc2hUZXN0U2lnbkluUmVxdWVzdBIUCgdhdHRlbXB0GAEgASgJQgOAAQESGQoMY2FsbGJhY2tfdXJsGAIgASgJQgOAAQEilAIKGEZpbmlzaFRlc3RTaWduSW5SZXNwb25zZRJACgZjbGFpbXMYASADKAsyMC5ncmFuYXJ5LnYxLkZpbmlzaFRlc3RTaWduSW5SZXNwb25zZS5DbGFpbXNFbnRyeRIRCglyZWplY3Rpb24YAiABKAkSDgoGbWVtYmVyGAMgASgJEhUKDWlzX25ld19tZW1iZXIYBCABKAgSJwoGZ3JhbnRzGAUgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBISCgpwcmluY2lwYWxzGAYgAygJEhAKCHdhcm5pbmdzGAcgAygJGi0KC0NsYWltc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEykAQKF0lkZW50aXR5UHJvdmlkZXJTZXJ2aWNlEmsKE0dldElkZW50aXR5UHJvdmlkZXISJi5ncmFuYXJ5LnYxLkdldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0GicuZ3JhbmFyeS52MS5HZXRJZGVudGl0eVByb3ZpZGVyUmVzcG9uc2UiA5ACARJrChNTZXRJZGVudGl0eVByb3ZpZGVyEiYuZ3JhbmFyeS52MS5TZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBonLmdyYW5hcnkudjEuU2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlIgOQAgISYAoWRGVsZXRlSWRlbnRpdHlQcm92aWRlchIpLmdyYW5hcnkudjEuRGVsZXRlSWRlbnRpdHlQcm92aWRlclJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJaCg9CZWdpblRlc3RTaWduSW4SIi5ncmFuYXJ5LnYxLkJlZ2luVGVzdFNpZ25JblJlcXVlc3QaIy5ncmFuYXJ5LnYxLkJlZ2luVGVzdFNpZ25JblJlc3BvbnNlEl0KEEZpbmlzaFRlc3RTaWduSW4SIy5ncmFuYXJ5LnYxLkZpbmlzaFRlc3RTaWduSW5SZXF1ZXN0GiQuZ3JhbmFyeS52MS5GaW5pc2hUZXN0U2lnbkluUmVzcG9uc2VCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_access]);
 
 /**
- * The settings of an OpenID Connect provider. None of them is a secret. A claim is named at the top
- * level, such as `roles`, or by a JSON pointer, such as `/realm_access/roles`.
+ * The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
+ * by a JSON pointer, such as `/realm_access/roles`.
  *
  * @generated from message granary.v1.IdentityProvider
  */
@@ -45,14 +47,14 @@ export type IdentityProvider = Message<"granary.v1.IdentityProvider"> & {
   displayName: string;
 
   /**
-   * The console's public OAuth client at the provider. Without it, only the API accepts the provider.
+   * The console's OAuth client at the provider. Without it, only the API accepts the provider.
    *
    * @generated from field: string client_id = 4;
    */
   clientId: string;
 
   /**
-   * The scopes that the console requests in addition to `openid`. Default: `email`.
+   * The scopes that the console requests in addition to `openid`. Default: those of the preset, or `email`.
    *
    * @generated from field: repeated string scopes = 5;
    */
@@ -120,6 +122,53 @@ export type IdentityProvider = Message<"granary.v1.IdentityProvider"> & {
    * @generated from field: google.protobuf.Timestamp update_time = 14;
    */
   updateTime?: Timestamp;
+
+  /**
+   * `google`, `entra`, `okta`, or `oidc` for any other provider. With a preset, the server performs the
+   * sign-in, records the person as a member, and starts a session. Without one, the browser gets the
+   * provider's token and sends it with each call.
+   *
+   * @generated from field: string preset = 15;
+   */
+  preset: string;
+
+  /**
+   * The secret of client_id. It needs a preset, and is never returned.
+   *
+   * @generated from field: string client_secret = 16;
+   */
+  clientSecret: string;
+
+  /**
+   * A client secret is stored. In a request without client_secret, this keeps the stored one, provided
+   * that issuer and client_id stay the same.
+   *
+   * @generated from field: bool has_client_secret = 17;
+   */
+  hasClientSecret: boolean;
+
+  /**
+   * Treats an email address as verified unless the provider says that it is not. Set it only if users
+   * cannot choose their own address at the provider.
+   *
+   * @generated from field: bool trust_email = 18;
+   */
+  trustEmail: boolean;
+
+  /**
+   * Admits only people of these email domains. Google requires one, and must manage the account for it.
+   *
+   * @generated from field: repeated string domains = 19;
+   */
+  domains: string[];
+
+  /**
+   * The role that a person gets as their first sign-in makes them a member. Without it, only members
+   * and people with a role from `roles` or a role binding can sign in. It needs a preset.
+   *
+   * @generated from field: string default_role = 20;
+   */
+  defaultRole: string;
 };
 
 /**
@@ -130,7 +179,7 @@ export const IdentityProviderSchema: GenMessage<IdentityProvider> = /*@__PURE__*
   messageDesc(file_granary_v1_identity_provider, 0);
 
 /**
- * The addresses that a browser needs to sign in at a provider.
+ * The addresses that a sign-in needs at a provider.
  *
  * @generated from message granary.v1.IdentityProviderEndpoints
  */
@@ -172,6 +221,20 @@ export type IdentityProviderEndpoints = Message<"granary.v1.IdentityProviderEndp
    * @generated from field: bool sends_issuer = 6;
    */
   sendsIssuer: boolean;
+
+  /**
+   * Empty if the provider has none, and without a preset.
+   *
+   * @generated from field: string userinfo = 7;
+   */
+  userinfo: string;
+
+  /**
+   * The scopes of the preset that the provider supports.
+   *
+   * @generated from field: repeated string default_scopes = 8;
+   */
+  defaultScopes: string[];
 };
 
 /**
@@ -236,6 +299,13 @@ export type GetIdentityProviderResponse = Message<"granary.v1.GetIdentityProvide
    * @generated from field: bool forbidden = 5;
    */
   forbidden: boolean;
+
+  /**
+   * The address that the provider needs for provisioning with SCIM.
+   *
+   * @generated from field: string scim_url = 6;
+   */
+  scimUrl: string;
 };
 
 /**
@@ -314,6 +384,144 @@ export const DeleteIdentityProviderRequestSchema: GenMessage<DeleteIdentityProvi
   messageDesc(file_granary_v1_identity_provider, 6);
 
 /**
+ * The request of BeginTestSignIn.
+ *
+ * @generated from message granary.v1.BeginTestSignInRequest
+ */
+export type BeginTestSignInRequest = Message<"granary.v1.BeginTestSignInRequest"> & {
+  /**
+   * The settings to test, with a preset.
+   *
+   * @generated from field: granary.v1.IdentityProvider identity_provider = 1;
+   */
+  identityProvider?: IdentityProvider;
+};
+
+/**
+ * Describes the message granary.v1.BeginTestSignInRequest.
+ * Use `create(BeginTestSignInRequestSchema)` to create a new message.
+ */
+export const BeginTestSignInRequestSchema: GenMessage<BeginTestSignInRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_identity_provider, 7);
+
+/**
+ * The response of BeginTestSignIn.
+ *
+ * @generated from message granary.v1.BeginTestSignInResponse
+ */
+export type BeginTestSignInResponse = Message<"granary.v1.BeginTestSignInResponse"> & {
+  /**
+   * The provider's sign-in page. Its parameter `state` starts with `test.`.
+   *
+   * @generated from field: string authorization_url = 1;
+   */
+  authorizationUrl: string;
+
+  /**
+   * For FinishTestSignIn, within 15 minutes.
+   *
+   * @generated from field: string attempt = 2;
+   */
+  attempt: string;
+};
+
+/**
+ * Describes the message granary.v1.BeginTestSignInResponse.
+ * Use `create(BeginTestSignInResponseSchema)` to create a new message.
+ */
+export const BeginTestSignInResponseSchema: GenMessage<BeginTestSignInResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_identity_provider, 8);
+
+/**
+ * The request of FinishTestSignIn.
+ *
+ * @generated from message granary.v1.FinishTestSignInRequest
+ */
+export type FinishTestSignInRequest = Message<"granary.v1.FinishTestSignInRequest"> & {
+  /**
+   * @generated from field: string attempt = 1;
+   */
+  attempt: string;
+
+  /**
+   * The whole address to which the provider sent the browser back.
+   *
+   * @generated from field: string callback_url = 2;
+   */
+  callbackUrl: string;
+};
+
+/**
+ * Describes the message granary.v1.FinishTestSignInRequest.
+ * Use `create(FinishTestSignInRequestSchema)` to create a new message.
+ */
+export const FinishTestSignInRequestSchema: GenMessage<FinishTestSignInRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_identity_provider, 9);
+
+/**
+ * The response of FinishTestSignIn.
+ *
+ * @generated from message granary.v1.FinishTestSignInResponse
+ */
+export type FinishTestSignInResponse = Message<"granary.v1.FinishTestSignInResponse"> & {
+  /**
+   * What the provider stated about the person, with each value in JSON.
+   *
+   * @generated from field: map<string, string> claims = 1;
+   */
+  claims: { [key: string]: string };
+
+  /**
+   * Why the person could not sign in. Empty if they could.
+   *
+   * @generated from field: string rejection = 2;
+   */
+  rejection: string;
+
+  /**
+   * The address of the member whom they would be.
+   *
+   * @generated from field: string member = 3;
+   */
+  member: string;
+
+  /**
+   * The sign-in would add that member.
+   *
+   * @generated from field: bool is_new_member = 4;
+   */
+  isNewMember: boolean;
+
+  /**
+   * The roles that they would have.
+   *
+   * @generated from field: repeated granary.v1.AccessGrant grants = 5;
+   */
+  grants: AccessGrant[];
+
+  /**
+   * What access rules would match them by.
+   *
+   * @generated from field: repeated string principals = 6;
+   */
+  principals: string[];
+
+  /**
+   * What to correct at the provider, such as a missing refresh token.
+   *
+   * @generated from field: repeated string warnings = 7;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message granary.v1.FinishTestSignInResponse.
+ * Use `create(FinishTestSignInResponseSchema)` to create a new message.
+ */
+export const FinishTestSignInResponseSchema: GenMessage<FinishTestSignInResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_identity_provider, 10);
+
+/**
  * The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only.
  *
  * @generated from service granary.v1.IdentityProviderService
@@ -344,6 +552,7 @@ export const IdentityProviderService: GenService<{
   },
   /**
    * Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
+   * Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
    *
    * @generated from rpc granary.v1.IdentityProviderService.DeleteIdentityProvider
    */
@@ -351,6 +560,28 @@ export const IdentityProviderService: GenService<{
     methodKind: "unary";
     input: typeof DeleteIdentityProviderRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
+   * Errors: those of SetIdentityProvider.
+   *
+   * @generated from rpc granary.v1.IdentityProviderService.BeginTestSignIn
+   */
+  beginTestSignIn: {
+    methodKind: "unary";
+    input: typeof BeginTestSignInRequestSchema;
+    output: typeof BeginTestSignInResponseSchema;
+  },
+  /**
+   * Returns the claims of a test sign-in, and the access that they would give. It stores nothing, and
+   * starts no session. Errors: FAILED_PRECONDITION (SSO_FAILED).
+   *
+   * @generated from rpc granary.v1.IdentityProviderService.FinishTestSignIn
+   */
+  finishTestSignIn: {
+    methodKind: "unary";
+    input: typeof FinishTestSignInRequestSchema;
+    output: typeof FinishTestSignInResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_granary_v1_identity_provider, 0);

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/member.proto.
  */
 export const file_granary_v1_member: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSLaAgoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCRIaChFoYXNfc2Vjb25kX2ZhY3Rvchj0CCABKAgiYwoKSW52aXRhdGlvbhIQCgN1cmwYASABKAlCA4ABARISCgV0b2tlbhgCIAEoCUIDgAEBEi8KC2V4cGlyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJOCgdTZXNzaW9uEhIKBXRva2VuGAEgASgJQgOAAQESLwoLZXhwaXJlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIr0BChNDcmVhdGVNZW1iZXJSZXF1ZXN0Eg0KBWVtYWlsGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEjEKDmludml0YXRpb25fdHRsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW52aXRhdGlvbhgFIAEoCBISCgpyZXF1ZXN0X2lkGAYgASgJIngKFENyZWF0ZU1lbWJlclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEioKCmludml0YXRpb24YAiABKAsyFi5ncmFuYXJ5LnYxLkludml0YXRpb24SEAoId2FybmluZ3MYAyADKAkirgEKGUJhdGNoQ3JlYXRlTWVtYmVyc1JlcXVlc3QSDAoEbGlzdBgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIxCg5pbnZpdGF0aW9uX3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludml0YXRpb24YBSABKAgieAoaQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USLwoFYWRkZWQYASADKAsyIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEikKB3NraXBwZWQYAiADKAsyGC5ncmFuYXJ5LnYxLlNraXBwZWRFbnRyeSI9CgxTa2lwcGVkRW50cnkSDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCSIgChBHZXRNZW1iZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoRR2V0TWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXIiSwoSTGlzdE1lbWJlcnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBXF1ZXJ5GPQIIAEoCSJTChNMaXN0TWVtYmVyc1Jlc3BvbnNlEiMKB21lbWJlcnMYASADKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkixgEKE1VwZGF0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIvCgt1cGRhdGVfbWFzaxgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgFIAEoCRIMCgRyb2xlGAYgASgJEhUKDWFsbF9kb2N1bWVudHMYByABKAgiTAoUVXBkYXRlTWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISEAoId2FybmluZ3MYAiADKAkicQoaUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIxCg5pbnZpdGF0aW9uX3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIm0KG1Jlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIqCgppbnZpdGF0aW9uGAIgASgLMhYuZ3JhbmFyeS52MS5JbnZpdGF0aW9uIkIKHlJlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiRQofUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlciItCgxTaWduSW5Qb2xpY3kSHQoVcmVxdWlyZV9zZWNvbmRfZmFjdG9yGAEgASgIIhgKFkdldFNpZ25JblBvbGljeVJlcXVlc3QiQwoXR2V0U2lnbkluUG9saWN5UmVzcG9uc2USKAoGcG9saWN5GAEgASgLMhguZ3JhbmFyeS52MS5TaWduSW5Qb2xpY3kiWQoZVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBIoCgZwb2xpY3kYASABKAsyGC5ncmFuYXJ5LnYxLlNpZ25JblBvbGljeRISCgpyZXF1ZXN0X2lkGAIgASgJIkYKGlVwZGF0ZVNpZ25JblBvbGljeVJlc3BvbnNlEigKBnBvbGljeRgBIAEoCzIYLmdyYW5hcnkudjEuU2lnbkluUG9saWN5IlAKE0RlbGV0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEhcKD3Jldm9rZV9hcGlfa2V5cxgDIAEoCCJZCg1TaWduSW5SZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEhIKBGNvZGUY9AggASgJQgOAAQEiNgoOU2lnbkluUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiIqChRHZXRJbnZpdGF0aW9uUmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBIjYKFUdldEludml0YXRpb25SZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkikQEKF0FjY2VwdEludml0YXRpb25SZXF1ZXN0EhIKBXRva2VuGAEgASgJQgOAAQESFQoIcGFzc3dvcmQYAiABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBEjcKEW5ld19zZWNvbmRfZmFjdG9yGPUIIAEoCzIbLmdyYW5hcnkudjEuTmV3U2Vjb25kRmFjdG9yIl4KGEFjY2VwdEludml0YXRpb25SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhwKDnJlY292ZXJ5X2NvZGVzGPQIIAMoCUIDgAEBInwKFUNoYW5nZVBhc3N3b3JkUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIZCgxuZXdfcGFzc3dvcmQYBCABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBIj4KFkNoYW5nZVBhc3N3b3JkUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiJxChpQcmVwYXJlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIdChBpbnZpdGF0aW9uX3Rva2VuGAQgASgJQgOAAQEiawobUHJlcGFyZVNlY29uZEZhY3RvclJlc3BvbnNlEg8KAmlkGAEgASgJQgOAAQESEwoGc2VjcmV0GAIgASgJQgOAAQESEAoDdXJpGAMgASgJQgOAAQESFAoHcXJfY29kZRgEIAEoDEIDgAEBIjUKD05ld1NlY29uZEZhY3RvchIPCgJpZBgBIAEoCUIDgAEBEhEKBGNvZGUYAiABKAlCA4ABASLYAQoZQ2hhbmdlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIRCgRjb2RlGAQgASgJQgOAAQESOAoRbmV3X3NlY29uZF9mYWN0b3IYBSABKAsyGy5ncmFuYXJ5LnYxLk5ld1NlY29uZEZhY3RvckgAEhwKEm5ld19yZWNvdmVyeV9jb2RlcxgGIAEoCEgAEhAKBnJlbW92ZRgHIAEoCEgAQggKBmNoYW5nZSJfChpDaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhsKDnJlY292ZXJ5X2NvZGVzGAIgAygJQgOAAQEiJAoOU2lnbk91dFJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABASJBCg1Tb3VyY2VBY2NvdW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZtZW1iZXIYAyABKAkiWQoZTGlzdFNvdXJjZUFjY291bnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIVCg11bmxpbmtlZF9vbmx5GAMgASgIImIKGkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlEisKCGFjY291bnRzGAEgAygLMhkuZ3JhbmFyeS52MS5Tb3VyY2VBY2NvdW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJPChhMaW5rU291cmNlQWNjb3VudFJlcXVlc3QSDwoHYWNjb3VudBgBIAEoCRIOCgZtZW1iZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCTL/CAoNTWVtYmVyU2VydmljZRJRCgxDcmVhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEmMKEkJhdGNoQ3JlYXRlTWVtYmVycxIlLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVxdWVzdBomLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USTQoJR2V0TWVtYmVyEhwuZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXNwb25zZSIDkAIBElMKC0xpc3RNZW1iZXJzEh4uZ3JhbmFyeS52MS5MaXN0TWVtYmVyc1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RNZW1iZXJzUmVzcG9uc2UiA5ACARJWCgxVcGRhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlc3BvbnNlIgOQAgISZgoTUmVzZXRNZW1iZXJQYXNzd29yZBImLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QaJy5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRJ3ChdSZXNldE1lbWJlclNlY29uZEZhY3RvchIqLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXF1ZXN0GisuZ3JhbmFyeS52MS5SZXNldE1lbWJlclNlY29uZEZhY3RvclJlc3BvbnNlIgOQAgISTAoMRGVsZXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5EZWxldGVNZW1iZXJSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISXwoPR2V0U2lnbkluUG9saWN5EiIuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXNwb25zZSIDkAIBEmgKElVwZGF0ZVNpZ25JblBvbGljeRIlLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBomLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVzcG9uc2UiA5ACAhJoChJMaXN0U291cmNlQWNjb3VudHMSJS5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlIgOQAgESVgoRTGlua1NvdXJjZUFjY291bnQSJC5ncmFuYXJ5LnYxLkxpbmtTb3VyY2VBY2NvdW50UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICMvAECg5TZXNzaW9uU2VydmljZRI/CgZTaWduSW4SGS5ncmFuYXJ5LnYxLlNpZ25JblJlcXVlc3QaGi5ncmFuYXJ5LnYxLlNpZ25JblJlc3BvbnNlElQKDUdldEludml0YXRpb24SIC5ncmFuYXJ5LnYxLkdldEludml0YXRpb25SZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRJbnZpdGF0aW9uUmVzcG9uc2USXQoQQWNjZXB0SW52aXRhdGlvbhIjLmdyYW5hcnkudjEuQWNjZXB0SW52aXRhdGlvblJlcXVlc3QaJC5ncmFuYXJ5LnYxLkFjY2VwdEludml0YXRpb25SZXNwb25zZRJXCg5DaGFuZ2VQYXNzd29yZBIhLmdyYW5hcnkudjEuQ2hhbmdlUGFzc3dvcmRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5DaGFuZ2VQYXNzd29yZFJlc3BvbnNlEmYKE1ByZXBhcmVTZWNvbmRGYWN0b3ISJi5ncmFuYXJ5LnYxLlByZXBhcmVTZWNvbmRGYWN0b3JSZXF1ZXN0GicuZ3JhbmFyeS52MS5QcmVwYXJlU2Vjb25kRmFjdG9yUmVzcG9uc2USYwoSQ2hhbmdlU2Vjb25kRmFjdG9yEiUuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXF1ZXN0GiYuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRJCCgdTaWduT3V0EhouZ3JhbmFyeS52MS5TaWduT3V0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
+  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSL4AwoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCRIaChFoYXNfc2Vjb25kX2ZhY3Rvchj0CCABKAgSDwoHc3ViamVjdBgVIAEoCRIuCgppZGVudGl0aWVzGBYgAygLMhouZ3JhbmFyeS52MS5NZW1iZXJJZGVudGl0eRIVCg1mb3JtZXJfZW1haWxzGBcgAygJEhMKC2RlYWN0aXZhdGVkGBggASgIEhMKC3Byb3Zpc2lvbmVkGBkgASgIEhoKEnByb3Zpc2lvbmVkX2dyb3VwcxgaIAMoCSKcAQoOTWVtYmVySWRlbnRpdHkSDgoGaXNzdWVyGAEgASgJEg8KB3N1YmplY3QYAiABKAkSDgoGZ3JvdXBzGAMgAygJEhkKEWdyb3Vwc19pbmNvbXBsZXRlGAQgASgIEg0KBXJvbGVzGAUgAygJEi8KC2V4cGlyZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJjCgpJbnZpdGF0aW9uEhAKA3VybBgBIAEoCUIDgAEBEhIKBXRva2VuGAIgASgJQgOAAQESLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIk4KB1Nlc3Npb24SEgoFdG9rZW4YASABKAlCA4ABARIvCgtleHBpcmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAivQEKE0NyZWF0ZU1lbWJlclJlcXVlc3QSDQoFZW1haWwYASABKAkSJwoGZ3JhbnRzGAIgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYAyADKAkSMQoOaW52aXRhdGlvbl90dGwYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPc2tpcF9pbnZpdGF0aW9uGAUgASgIEhIKCnJlcXVlc3RfaWQYBiABKAkieAoUQ3JlYXRlTWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISKgoKaW52aXRhdGlvbhgCIAEoCzIWLmdyYW5hcnkudjEuSW52aXRhdGlvbhIQCgh3YXJuaW5ncxgDIAMoCSKuAQoZQmF0Y2hDcmVhdGVNZW1iZXJzUmVxdWVzdBIMCgRsaXN0GAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEjEKDmludml0YXRpb25fdHRsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW52aXRhdGlvbhgFIAEoCCJ4ChpCYXRjaENyZWF0ZU1lbWJlcnNSZXNwb25zZRIvCgVhZGRlZBgBIAMoCzIgLmdyYW5hcnkudjEuQ3JlYXRlTWVtYmVyUmVzcG9uc2USKQoHc2tpcHBlZBgCIAMoCzIYLmdyYW5hcnkudjEuU2tpcHBlZEVudHJ5Ij0KDFNraXBwZWRFbnRyeRIMCgR0ZXh0GAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgdtZXNzYWdlGAMgASgJIiAKEEdldE1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCSI3ChFHZXRNZW1iZXJSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlciJLChJMaXN0TWVtYmVyc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSDgoFcXVlcnkY9AggASgJIlMKE0xpc3RNZW1iZXJzUmVzcG9uc2USIwoHbWVtYmVycxgBIAMoCzISLmdyYW5hcnkudjEuTWVtYmVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSLqAQoTVXBkYXRlTWVtYmVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEi8KC3VwZGF0ZV9tYXNrGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLkZpZWxkTWFzaxISCgpyZXF1ZXN0X2lkGAUgASgJEgwKBHJvbGUYBiABKAkSFQoNYWxsX2RvY3VtZW50cxgHIAEoCBINCgVlbWFpbBgIIAEoCRITCgtkZWFjdGl2YXRlZBgJIAEoCCJMChRVcGRhdGVNZW1iZXJSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIQCgh3YXJuaW5ncxgCIAMoCSJxChpSZXNldE1lbWJlclBhc3N3b3JkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjEKDmludml0YXRpb25fdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkibQobUmVzZXRNZW1iZXJQYXNzd29yZFJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEioKCmludml0YXRpb24YAiABKAsyFi5ncmFuYXJ5LnYxLkludml0YXRpb24iQgoeUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCSJFCh9SZXNldE1lbWJlclNlY29uZEZhY3RvclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyIlEKDFNpZ25JblBvbGljeRIdChVyZXF1aXJlX3NlY29uZF9mYWN0b3IYASABKAgSIgoDc3NvGAIgASgLMhUuZ3JhbmFyeS52MS5Tc29Qb2xpY3kiNQoJU3NvUG9saWN5EhAKCHJlcXVpcmVkGAEgASgIEhYKDmV4ZW1wdF9tZW1iZXJzGAIgAygJImsKFFJlbGlua01lbWJlcnNSZXF1ZXN0Eg4KBG5hbWUYASABKAlIABINCgNhbGwYAiABKAhIABIVCg1mb3JnZXRfZ3JvdXBzGAMgASgIEhIKCnJlcXVlc3RfaWQYBCABKAlCCQoHbWVtYmVycyImChVSZWxpbmtNZW1iZXJzUmVzcG9uc2USDQoFY291bnQYASABKAUiGAoWR2V0U2lnbkluUG9saWN5UmVxdWVzdCJDChdHZXRTaWduSW5Qb2xpY3lSZXNwb25zZRIoCgZwb2xpY3kYASABKAsyGC5ncmFuYXJ5LnYxLlNpZ25JblBvbGljeSJZChlVcGRhdGVTaWduSW5Qb2xpY3lSZXF1ZXN0EigKBnBvbGljeRgBIAEoCzIYLmdyYW5hcnkudjEuU2lnbkluUG9saWN5EhIKCnJlcXVlc3RfaWQYAiABKAkiRgoaVXBkYXRlU2lnbkluUG9saWN5UmVzcG9uc2USKAoGcG9saWN5GAEgASgLMhguZ3JhbmFyeS52MS5TaWduSW5Qb2xpY3kiUAoTRGVsZXRlTWVtYmVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkSFwoPcmV2b2tlX2FwaV9rZXlzGAMgASgIIlkKDVNpZ25JblJlcXVlc3QSDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJEhUKCHBhc3N3b3JkGAMgASgJQgOAAQESEgoEY29kZRj0CCABKAlCA4ABASI2Cg5TaWduSW5SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uIioKFEdldEludml0YXRpb25SZXF1ZXN0EhIKBXRva2VuGAEgASgJQgOAAQEiNgoVR2V0SW52aXRhdGlvblJlc3BvbnNlEg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCSKRAQoXQWNjZXB0SW52aXRhdGlvblJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABARIVCghwYXNzd29yZBgCIAEoCUIDgAEBEhIKBGNvZGUY9AggASgJQgOAAQESNwoRbmV3X3NlY29uZF9mYWN0b3IY9QggASgLMhsuZ3JhbmFyeS52MS5OZXdTZWNvbmRGYWN0b3IiXgoYQWNjZXB0SW52aXRhdGlvblJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24SHAoOcmVjb3ZlcnlfY29kZXMY9AggAygJQgOAAQEifAoVQ2hhbmdlUGFzc3dvcmRSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEhkKDG5ld19wYXNzd29yZBgEIAEoCUIDgAEBEhIKBGNvZGUY9AggASgJQgOAAQEiPgoWQ2hhbmdlUGFzc3dvcmRSZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uInEKGlByZXBhcmVTZWNvbmRGYWN0b3JSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEh0KEGludml0YXRpb25fdG9rZW4YBCABKAlCA4ABASJrChtQcmVwYXJlU2Vjb25kRmFjdG9yUmVzcG9uc2USDwoCaWQYASABKAlCA4ABARITCgZzZWNyZXQYAiABKAlCA4ABARIQCgN1cmkYAyABKAlCA4ABARIUCgdxcl9jb2RlGAQgASgMQgOAAQEiNQoPTmV3U2Vjb25kRmFjdG9yEg8KAmlkGAEgASgJQgOAAQESEQoEY29kZRgCIAEoCUIDgAEBItgBChlDaGFuZ2VTZWNvbmRGYWN0b3JSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEhEKBGNvZGUYBCABKAlCA4ABARI4ChFuZXdfc2Vjb25kX2ZhY3RvchgFIAEoCzIbLmdyYW5hcnkudjEuTmV3U2Vjb25kRmFjdG9ySAASHAoSbmV3X3JlY292ZXJ5X2NvZGVzGAYgASgISAASEAoGcmVtb3ZlGAcgASgISABCCAoGY2hhbmdlIl8KGkNoYW5nZVNlY29uZEZhY3RvclJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24SGwoOcmVjb3ZlcnlfY29kZXMYAiADKAlCA4ABASIqChhCZWdpblNpbmdsZVNpZ25PblJlcXVlc3QSDgoGdGVuYW50GAEgASgJIlEKGUJlZ2luU2luZ2xlU2lnbk9uUmVzcG9uc2USHgoRYXV0aG9yaXphdGlvbl91cmwYASABKAlCA4ABARIUCgdhdHRlbXB0GAIgASgJQgOAAQEiTAoZRmluaXNoU2luZ2xlU2lnbk9uUmVxdWVzdBIUCgdhdHRlbXB0GAEgASgJQgOAAQESGQoMY2FsbGJhY2tfdXJsGAIgASgJQgOAAQEiQgoaRmluaXNoU2luZ2xlU2lnbk9uUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiIkCg5TaWduT3V0UmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBIkEKDVNvdXJjZUFjY291bnQSCgoCaWQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg4KBm1lbWJlchgDIAEoCSJZChlMaXN0U291cmNlQWNjb3VudHNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEhUKDXVubGlua2VkX29ubHkYAyABKAgiYgoaTGlzdFNvdXJjZUFjY291bnRzUmVzcG9uc2USKwoIYWNjb3VudHMYASADKAsyGS5ncmFuYXJ5LnYxLlNvdXJjZUFjY291bnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIk8KGExpbmtTb3VyY2VBY2NvdW50UmVxdWVzdBIPCgdhY2NvdW50GAEgASgJEg4KBm1lbWJlchgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJMtUJCg1NZW1iZXJTZXJ2aWNlElEKDENyZWF0ZU1lbWJlchIfLmdyYW5hcnkudjEuQ3JlYXRlTWVtYmVyUmVxdWVzdBogLmdyYW5hcnkudjEuQ3JlYXRlTWVtYmVyUmVzcG9uc2USYwoSQmF0Y2hDcmVhdGVNZW1iZXJzEiUuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZU1lbWJlcnNSZXF1ZXN0GiYuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZU1lbWJlcnNSZXNwb25zZRJNCglHZXRNZW1iZXISHC5ncmFuYXJ5LnYxLkdldE1lbWJlclJlcXVlc3QaHS5ncmFuYXJ5LnYxLkdldE1lbWJlclJlc3BvbnNlIgOQAgESUwoLTGlzdE1lbWJlcnMSHi5ncmFuYXJ5LnYxLkxpc3RNZW1iZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuTGlzdE1lbWJlcnNSZXNwb25zZSIDkAIBElYKDFVwZGF0ZU1lbWJlchIfLmdyYW5hcnkudjEuVXBkYXRlTWVtYmVyUmVxdWVzdBogLmdyYW5hcnkudjEuVXBkYXRlTWVtYmVyUmVzcG9uc2UiA5ACAhJmChNSZXNldE1lbWJlclBhc3N3b3JkEiYuZ3JhbmFyeS52MS5SZXNldE1lbWJlclBhc3N3b3JkUmVxdWVzdBonLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJQYXNzd29yZFJlc3BvbnNlEncKF1Jlc2V0TWVtYmVyU2Vjb25kRmFjdG9yEiouZ3JhbmFyeS52MS5SZXNldE1lbWJlclNlY29uZEZhY3RvclJlcXVlc3QaKy5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVzcG9uc2UiA5ACAhJMCgxEZWxldGVNZW1iZXISHy5ncmFuYXJ5LnYxLkRlbGV0ZU1lbWJlclJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJUCg1SZWxpbmtNZW1iZXJzEiAuZ3JhbmFyeS52MS5SZWxpbmtNZW1iZXJzUmVxdWVzdBohLmdyYW5hcnkudjEuUmVsaW5rTWVtYmVyc1Jlc3BvbnNlEl8KD0dldFNpZ25JblBvbGljeRIiLmdyYW5hcnkudjEuR2V0U2lnbkluUG9saWN5UmVxdWVzdBojLmdyYW5hcnkudjEuR2V0U2lnbkluUG9saWN5UmVzcG9uc2UiA5ACARJoChJVcGRhdGVTaWduSW5Qb2xpY3kSJS5ncmFuYXJ5LnYxLlVwZGF0ZVNpZ25JblBvbGljeVJlcXVlc3QaJi5ncmFuYXJ5LnYxLlVwZGF0ZVNpZ25JblBvbGljeVJlc3BvbnNlIgOQAgISaAoSTGlzdFNvdXJjZUFjY291bnRzEiUuZ3JhbmFyeS52MS5MaXN0U291cmNlQWNjb3VudHNSZXF1ZXN0GiYuZ3JhbmFyeS52MS5MaXN0U291cmNlQWNjb3VudHNSZXNwb25zZSIDkAIBElYKEUxpbmtTb3VyY2VBY2NvdW50EiQuZ3JhbmFyeS52MS5MaW5rU291cmNlQWNjb3VudFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAjK3BgoOU2Vzc2lvblNlcnZpY2USPwoGU2lnbkluEhkuZ3JhbmFyeS52MS5TaWduSW5SZXF1ZXN0GhouZ3JhbmFyeS52MS5TaWduSW5SZXNwb25zZRJUCg1HZXRJbnZpdGF0aW9uEiAuZ3JhbmFyeS52MS5HZXRJbnZpdGF0aW9uUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0SW52aXRhdGlvblJlc3BvbnNlEl0KEEFjY2VwdEludml0YXRpb24SIy5ncmFuYXJ5LnYxLkFjY2VwdEludml0YXRpb25SZXF1ZXN0GiQuZ3JhbmFyeS52MS5BY2NlcHRJbnZpdGF0aW9uUmVzcG9uc2USVwoOQ2hhbmdlUGFzc3dvcmQSIS5ncmFuYXJ5LnYxLkNoYW5nZVBhc3N3b3JkUmVxdWVzdBoiLmdyYW5hcnkudjEuQ2hhbmdlUGFzc3dvcmRSZXNwb25zZRJmChNQcmVwYXJlU2Vjb25kRmFjdG9yEiYuZ3JhbmFyeS52MS5QcmVwYXJlU2Vjb25kRmFjdG9yUmVxdWVzdBonLmdyYW5hcnkudjEuUHJlcGFyZVNlY29uZEZhY3RvclJlc3BvbnNlEmMKEkNoYW5nZVNlY29uZEZhY3RvchIlLmdyYW5hcnkudjEuQ2hhbmdlU2Vjb25kRmFjdG9yUmVxdWVzdBomLmdyYW5hcnkudjEuQ2hhbmdlU2Vjb25kRmFjdG9yUmVzcG9uc2USYAoRQmVnaW5TaW5nbGVTaWduT24SJC5ncmFuYXJ5LnYxLkJlZ2luU2luZ2xlU2lnbk9uUmVxdWVzdBolLmdyYW5hcnkudjEuQmVnaW5TaW5nbGVTaWduT25SZXNwb25zZRJjChJGaW5pc2hTaW5nbGVTaWduT24SJS5ncmFuYXJ5LnYxLkZpbmlzaFNpbmdsZVNpZ25PblJlcXVlc3QaJi5ncmFuYXJ5LnYxLkZpbmlzaFNpbmdsZVNpZ25PblJlc3BvbnNlEkIKB1NpZ25PdXQSGi5ncmFuYXJ5LnYxLlNpZ25PdXRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
 
 /**
  * A person who signs in to a tenant.
@@ -30,7 +30,7 @@ export type Member = Message<"granary.v1.Member"> & {
   name: string;
 
   /**
-   * In lower case. It is the member's subject, and their user id in access rules.
+   * In lower case. Role bindings, groups and access rules name the member by it.
    *
    * @generated from field: string email = 2;
    */
@@ -77,7 +77,7 @@ export type Member = Message<"granary.v1.Member"> & {
   invitationExpireTime?: Timestamp;
 
   /**
-   * When the member last signed in with a password.
+   * When the member last started a session.
    *
    * @generated from field: google.protobuf.Timestamp last_sign_in_time = 9;
    */
@@ -96,6 +96,49 @@ export type Member = Message<"granary.v1.Member"> & {
    * @generated from field: bool has_second_factor = 1140;
    */
   hasSecondFactor: boolean;
+
+  /**
+   * The member's subject, as in the audit log. It never changes. It is their first address, with a
+   * suffix such as #2 if that is another member's subject.
+   *
+   * @generated from field: string subject = 21;
+   */
+  subject: string;
+
+  /**
+   * The member's accounts at identity providers.
+   *
+   * @generated from field: repeated granary.v1.MemberIdentity identities = 22;
+   */
+  identities: MemberIdentity[];
+
+  /**
+   * Rules that deny one of these addresses still apply to the member.
+   *
+   * @generated from field: repeated string former_emails = 23;
+   */
+  formerEmails: string[];
+
+  /**
+   * The member cannot sign in or use a token, and keeps their roles and conversations.
+   *
+   * @generated from field: bool deactivated = 24;
+   */
+  deactivated: boolean;
+
+  /**
+   * The identity provider maintains the member with SCIM.
+   *
+   * @generated from field: bool provisioned = 25;
+   */
+  provisioned: boolean;
+
+  /**
+   * The names of the groups into which it has put them directly.
+   *
+   * @generated from field: repeated string provisioned_groups = 26;
+   */
+  provisionedGroups: string[];
 };
 
 /**
@@ -104,6 +147,61 @@ export type Member = Message<"granary.v1.Member"> & {
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
   messageDesc(file_granary_v1_member, 0);
+
+/**
+ * A member's account at an identity provider.
+ *
+ * @generated from message granary.v1.MemberIdentity
+ */
+export type MemberIdentity = Message<"granary.v1.MemberIdentity"> & {
+  /**
+   * @generated from field: string issuer = 1;
+   */
+  issuer: string;
+
+  /**
+   * The subject of its tokens. Empty after RelinkMembers, until the next sign-in.
+   *
+   * @generated from field: string subject = 2;
+   */
+  subject: string;
+
+  /**
+   * The groups that the provider last stated. Rules that deny them always apply.
+   *
+   * @generated from field: repeated string groups = 3;
+   */
+  groups: string[];
+
+  /**
+   * The provider left out some groups, so every rule that denies a group applies.
+   *
+   * @generated from field: bool groups_incomplete = 4;
+   */
+  groupsIncomplete: boolean;
+
+  /**
+   * The roles that the provider's roles are mapped to.
+   *
+   * @generated from field: repeated string roles = 5;
+   */
+  roles: string[];
+
+  /**
+   * Until when the groups and roles give access without another word from the provider. Unset if they
+   * give access only with the provider's token.
+   *
+   * @generated from field: google.protobuf.Timestamp expire_time = 6;
+   */
+  expireTime?: Timestamp;
+};
+
+/**
+ * Describes the message granary.v1.MemberIdentity.
+ * Use `create(MemberIdentitySchema)` to create a new message.
+ */
+export const MemberIdentitySchema: GenMessage<MemberIdentity> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 1);
 
 /**
  * A link with which a member sets their password. It works once. It also stops working if the API
@@ -137,7 +235,7 @@ export type Invitation = Message<"granary.v1.Invitation"> & {
  * Use `create(InvitationSchema)` to create a new message.
  */
 export const InvitationSchema: GenMessage<Invitation> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 1);
+  messageDesc(file_granary_v1_member, 2);
 
 /**
  * A member's session.
@@ -165,7 +263,7 @@ export type Session = Message<"granary.v1.Session"> & {
  * Use `create(SessionSchema)` to create a new message.
  */
 export const SessionSchema: GenMessage<Session> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 2);
+  messageDesc(file_granary_v1_member, 3);
 
 /**
  * @generated from message granary.v1.CreateMemberRequest
@@ -218,7 +316,7 @@ export type CreateMemberRequest = Message<"granary.v1.CreateMemberRequest"> & {
  * Use `create(CreateMemberRequestSchema)` to create a new message.
  */
 export const CreateMemberRequestSchema: GenMessage<CreateMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 3);
+  messageDesc(file_granary_v1_member, 4);
 
 /**
  * @generated from message granary.v1.CreateMemberResponse
@@ -249,7 +347,7 @@ export type CreateMemberResponse = Message<"granary.v1.CreateMemberResponse"> & 
  * Use `create(CreateMemberResponseSchema)` to create a new message.
  */
 export const CreateMemberResponseSchema: GenMessage<CreateMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 4);
+  messageDesc(file_granary_v1_member, 5);
 
 /**
  * @generated from message granary.v1.BatchCreateMembersRequest
@@ -291,7 +389,7 @@ export type BatchCreateMembersRequest = Message<"granary.v1.BatchCreateMembersRe
  * Use `create(BatchCreateMembersRequestSchema)` to create a new message.
  */
 export const BatchCreateMembersRequestSchema: GenMessage<BatchCreateMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 5);
+  messageDesc(file_granary_v1_member, 6);
 
 /**
  * @generated from message granary.v1.BatchCreateMembersResponse
@@ -315,7 +413,7 @@ export type BatchCreateMembersResponse = Message<"granary.v1.BatchCreateMembersR
  * Use `create(BatchCreateMembersResponseSchema)` to create a new message.
  */
 export const BatchCreateMembersResponseSchema: GenMessage<BatchCreateMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 6);
+  messageDesc(file_granary_v1_member, 7);
 
 /**
  * A part of a list for which no member was added.
@@ -346,7 +444,7 @@ export type SkippedEntry = Message<"granary.v1.SkippedEntry"> & {
  * Use `create(SkippedEntrySchema)` to create a new message.
  */
 export const SkippedEntrySchema: GenMessage<SkippedEntry> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 7);
+  messageDesc(file_granary_v1_member, 8);
 
 /**
  * @generated from message granary.v1.GetMemberRequest
@@ -365,7 +463,7 @@ export type GetMemberRequest = Message<"granary.v1.GetMemberRequest"> & {
  * Use `create(GetMemberRequestSchema)` to create a new message.
  */
 export const GetMemberRequestSchema: GenMessage<GetMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 8);
+  messageDesc(file_granary_v1_member, 9);
 
 /**
  * @generated from message granary.v1.GetMemberResponse
@@ -382,7 +480,7 @@ export type GetMemberResponse = Message<"granary.v1.GetMemberResponse"> & {
  * Use `create(GetMemberResponseSchema)` to create a new message.
  */
 export const GetMemberResponseSchema: GenMessage<GetMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 9);
+  messageDesc(file_granary_v1_member, 10);
 
 /**
  * @generated from message granary.v1.ListMembersRequest
@@ -415,7 +513,7 @@ export type ListMembersRequest = Message<"granary.v1.ListMembersRequest"> & {
  * Use `create(ListMembersRequestSchema)` to create a new message.
  */
 export const ListMembersRequestSchema: GenMessage<ListMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 10);
+  messageDesc(file_granary_v1_member, 11);
 
 /**
  * @generated from message granary.v1.ListMembersResponse
@@ -439,7 +537,7 @@ export type ListMembersResponse = Message<"granary.v1.ListMembersResponse"> & {
  * Use `create(ListMembersResponseSchema)` to create a new message.
  */
 export const ListMembersResponseSchema: GenMessage<ListMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 11);
+  messageDesc(file_granary_v1_member, 12);
 
 /**
  * @generated from message granary.v1.UpdateMemberRequest
@@ -463,7 +561,8 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
   groups: string[];
 
   /**
-   * The fields to change: groups, and one of grants, role and role_in_scopes.
+   * The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
+   * only deactivated.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 4;
    */
@@ -491,6 +590,20 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
    * @generated from field: bool all_documents = 7;
    */
   allDocuments: boolean;
+
+  /**
+   * The new address. The member keeps their roles, groups, sessions and conversations.
+   *
+   * @generated from field: string email = 8;
+   */
+  email: string;
+
+  /**
+   * Deactivating a member ends their sessions and apps, and a warning lists their API keys.
+   *
+   * @generated from field: bool deactivated = 9;
+   */
+  deactivated: boolean;
 };
 
 /**
@@ -498,7 +611,7 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
  * Use `create(UpdateMemberRequestSchema)` to create a new message.
  */
 export const UpdateMemberRequestSchema: GenMessage<UpdateMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 12);
+  messageDesc(file_granary_v1_member, 13);
 
 /**
  * @generated from message granary.v1.UpdateMemberResponse
@@ -522,7 +635,7 @@ export type UpdateMemberResponse = Message<"granary.v1.UpdateMemberResponse"> & 
  * Use `create(UpdateMemberResponseSchema)` to create a new message.
  */
 export const UpdateMemberResponseSchema: GenMessage<UpdateMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 13);
+  messageDesc(file_granary_v1_member, 14);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordRequest
@@ -555,7 +668,7 @@ export type ResetMemberPasswordRequest = Message<"granary.v1.ResetMemberPassword
  * Use `create(ResetMemberPasswordRequestSchema)` to create a new message.
  */
 export const ResetMemberPasswordRequestSchema: GenMessage<ResetMemberPasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 14);
+  messageDesc(file_granary_v1_member, 15);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordResponse
@@ -577,7 +690,7 @@ export type ResetMemberPasswordResponse = Message<"granary.v1.ResetMemberPasswor
  * Use `create(ResetMemberPasswordResponseSchema)` to create a new message.
  */
 export const ResetMemberPasswordResponseSchema: GenMessage<ResetMemberPasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 15);
+  messageDesc(file_granary_v1_member, 16);
 
 /**
  * @generated from message granary.v1.ResetMemberSecondFactorRequest
@@ -603,7 +716,7 @@ export type ResetMemberSecondFactorRequest = Message<"granary.v1.ResetMemberSeco
  * Use `create(ResetMemberSecondFactorRequestSchema)` to create a new message.
  */
 export const ResetMemberSecondFactorRequestSchema: GenMessage<ResetMemberSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 16);
+  messageDesc(file_granary_v1_member, 17);
 
 /**
  * @generated from message granary.v1.ResetMemberSecondFactorResponse
@@ -620,7 +733,7 @@ export type ResetMemberSecondFactorResponse = Message<"granary.v1.ResetMemberSec
  * Use `create(ResetMemberSecondFactorResponseSchema)` to create a new message.
  */
 export const ResetMemberSecondFactorResponseSchema: GenMessage<ResetMemberSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 17);
+  messageDesc(file_granary_v1_member, 18);
 
 /**
  * A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
@@ -635,6 +748,13 @@ export type SignInPolicy = Message<"granary.v1.SignInPolicy"> & {
    * @generated from field: bool require_second_factor = 1;
    */
   requireSecondFactor: boolean;
+
+  /**
+   * If it is unset in an update, it stays as it is.
+   *
+   * @generated from field: granary.v1.SsoPolicy sso = 2;
+   */
+  sso?: SsoPolicy;
 };
 
 /**
@@ -642,7 +762,102 @@ export type SignInPolicy = Message<"granary.v1.SignInPolicy"> & {
  * Use `create(SignInPolicySchema)` to create a new message.
  */
 export const SignInPolicySchema: GenMessage<SignInPolicy> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 18);
+  messageDesc(file_granary_v1_member, 19);
+
+/**
+ * Whether members must use single sign-on.
+ *
+ * @generated from message granary.v1.SsoPolicy
+ */
+export type SsoPolicy = Message<"granary.v1.SsoPolicy"> & {
+  /**
+   * Passwords and invitation links stop working, and so do the sessions and apps that they started.
+   *
+   * @generated from field: bool required = 1;
+   */
+  required: boolean;
+
+  /**
+   * The addresses of the members whose password keeps working, such as an admin's for emergencies.
+   *
+   * @generated from field: repeated string exempt_members = 2;
+   */
+  exemptMembers: string[];
+};
+
+/**
+ * Describes the message granary.v1.SsoPolicy.
+ * Use `create(SsoPolicySchema)` to create a new message.
+ */
+export const SsoPolicySchema: GenMessage<SsoPolicy> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 20);
+
+/**
+ * @generated from message granary.v1.RelinkMembersRequest
+ */
+export type RelinkMembersRequest = Message<"granary.v1.RelinkMembersRequest"> & {
+  /**
+   * @generated from oneof granary.v1.RelinkMembersRequest.members
+   */
+  members: {
+    /**
+     * One member. Format: members/{email} or {email}.
+     *
+     * @generated from field: string name = 1;
+     */
+    value: string;
+    case: "name";
+  } | {
+    /**
+     * All members.
+     *
+     * @generated from field: bool all = 2;
+     */
+    value: boolean;
+    case: "all";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * Also forgets the groups that the providers stated. Otherwise rules that deny them keep applying
+   * until the next sign-in.
+   *
+   * @generated from field: bool forget_groups = 3;
+   */
+  forgetGroups: boolean;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 4;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.RelinkMembersRequest.
+ * Use `create(RelinkMembersRequestSchema)` to create a new message.
+ */
+export const RelinkMembersRequestSchema: GenMessage<RelinkMembersRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 21);
+
+/**
+ * @generated from message granary.v1.RelinkMembersResponse
+ */
+export type RelinkMembersResponse = Message<"granary.v1.RelinkMembersResponse"> & {
+  /**
+   * The number of members who were unlinked.
+   *
+   * @generated from field: int32 count = 1;
+   */
+  count: number;
+};
+
+/**
+ * Describes the message granary.v1.RelinkMembersResponse.
+ * Use `create(RelinkMembersResponseSchema)` to create a new message.
+ */
+export const RelinkMembersResponseSchema: GenMessage<RelinkMembersResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 22);
 
 /**
  * @generated from message granary.v1.GetSignInPolicyRequest
@@ -655,7 +870,7 @@ export type GetSignInPolicyRequest = Message<"granary.v1.GetSignInPolicyRequest"
  * Use `create(GetSignInPolicyRequestSchema)` to create a new message.
  */
 export const GetSignInPolicyRequestSchema: GenMessage<GetSignInPolicyRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 19);
+  messageDesc(file_granary_v1_member, 23);
 
 /**
  * @generated from message granary.v1.GetSignInPolicyResponse
@@ -672,7 +887,7 @@ export type GetSignInPolicyResponse = Message<"granary.v1.GetSignInPolicyRespons
  * Use `create(GetSignInPolicyResponseSchema)` to create a new message.
  */
 export const GetSignInPolicyResponseSchema: GenMessage<GetSignInPolicyResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 20);
+  messageDesc(file_granary_v1_member, 24);
 
 /**
  * @generated from message granary.v1.UpdateSignInPolicyRequest
@@ -696,7 +911,7 @@ export type UpdateSignInPolicyRequest = Message<"granary.v1.UpdateSignInPolicyRe
  * Use `create(UpdateSignInPolicyRequestSchema)` to create a new message.
  */
 export const UpdateSignInPolicyRequestSchema: GenMessage<UpdateSignInPolicyRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 21);
+  messageDesc(file_granary_v1_member, 25);
 
 /**
  * @generated from message granary.v1.UpdateSignInPolicyResponse
@@ -713,7 +928,7 @@ export type UpdateSignInPolicyResponse = Message<"granary.v1.UpdateSignInPolicyR
  * Use `create(UpdateSignInPolicyResponseSchema)` to create a new message.
  */
 export const UpdateSignInPolicyResponseSchema: GenMessage<UpdateSignInPolicyResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 22);
+  messageDesc(file_granary_v1_member, 26);
 
 /**
  * @generated from message granary.v1.DeleteMemberRequest
@@ -746,7 +961,7 @@ export type DeleteMemberRequest = Message<"granary.v1.DeleteMemberRequest"> & {
  * Use `create(DeleteMemberRequestSchema)` to create a new message.
  */
 export const DeleteMemberRequestSchema: GenMessage<DeleteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 23);
+  messageDesc(file_granary_v1_member, 27);
 
 /**
  * @generated from message granary.v1.SignInRequest
@@ -783,7 +998,7 @@ export type SignInRequest = Message<"granary.v1.SignInRequest"> & {
  * Use `create(SignInRequestSchema)` to create a new message.
  */
 export const SignInRequestSchema: GenMessage<SignInRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 24);
+  messageDesc(file_granary_v1_member, 28);
 
 /**
  * @generated from message granary.v1.SignInResponse
@@ -800,7 +1015,7 @@ export type SignInResponse = Message<"granary.v1.SignInResponse"> & {
  * Use `create(SignInResponseSchema)` to create a new message.
  */
 export const SignInResponseSchema: GenMessage<SignInResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 25);
+  messageDesc(file_granary_v1_member, 29);
 
 /**
  * @generated from message granary.v1.GetInvitationRequest
@@ -817,7 +1032,7 @@ export type GetInvitationRequest = Message<"granary.v1.GetInvitationRequest"> & 
  * Use `create(GetInvitationRequestSchema)` to create a new message.
  */
 export const GetInvitationRequestSchema: GenMessage<GetInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 26);
+  messageDesc(file_granary_v1_member, 30);
 
 /**
  * @generated from message granary.v1.GetInvitationResponse
@@ -841,7 +1056,7 @@ export type GetInvitationResponse = Message<"granary.v1.GetInvitationResponse"> 
  * Use `create(GetInvitationResponseSchema)` to create a new message.
  */
 export const GetInvitationResponseSchema: GenMessage<GetInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 27);
+  messageDesc(file_granary_v1_member, 31);
 
 /**
  * @generated from message granary.v1.AcceptInvitationRequest
@@ -879,7 +1094,7 @@ export type AcceptInvitationRequest = Message<"granary.v1.AcceptInvitationReques
  * Use `create(AcceptInvitationRequestSchema)` to create a new message.
  */
 export const AcceptInvitationRequestSchema: GenMessage<AcceptInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 28);
+  messageDesc(file_granary_v1_member, 32);
 
 /**
  * @generated from message granary.v1.AcceptInvitationResponse
@@ -903,7 +1118,7 @@ export type AcceptInvitationResponse = Message<"granary.v1.AcceptInvitationRespo
  * Use `create(AcceptInvitationResponseSchema)` to create a new message.
  */
 export const AcceptInvitationResponseSchema: GenMessage<AcceptInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 29);
+  messageDesc(file_granary_v1_member, 33);
 
 /**
  * @generated from message granary.v1.ChangePasswordRequest
@@ -948,7 +1163,7 @@ export type ChangePasswordRequest = Message<"granary.v1.ChangePasswordRequest"> 
  * Use `create(ChangePasswordRequestSchema)` to create a new message.
  */
 export const ChangePasswordRequestSchema: GenMessage<ChangePasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 30);
+  messageDesc(file_granary_v1_member, 34);
 
 /**
  * @generated from message granary.v1.ChangePasswordResponse
@@ -965,7 +1180,7 @@ export type ChangePasswordResponse = Message<"granary.v1.ChangePasswordResponse"
  * Use `create(ChangePasswordResponseSchema)` to create a new message.
  */
 export const ChangePasswordResponseSchema: GenMessage<ChangePasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 31);
+  messageDesc(file_granary_v1_member, 35);
 
 /**
  * @generated from message granary.v1.PrepareSecondFactorRequest
@@ -1001,7 +1216,7 @@ export type PrepareSecondFactorRequest = Message<"granary.v1.PrepareSecondFactor
  * Use `create(PrepareSecondFactorRequestSchema)` to create a new message.
  */
 export const PrepareSecondFactorRequestSchema: GenMessage<PrepareSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 32);
+  messageDesc(file_granary_v1_member, 36);
 
 /**
  * @generated from message granary.v1.PrepareSecondFactorResponse
@@ -1042,7 +1257,7 @@ export type PrepareSecondFactorResponse = Message<"granary.v1.PrepareSecondFacto
  * Use `create(PrepareSecondFactorResponseSchema)` to create a new message.
  */
 export const PrepareSecondFactorResponseSchema: GenMessage<PrepareSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 33);
+  messageDesc(file_granary_v1_member, 37);
 
 /**
  * Confirms that an authenticator app has the key of a PrepareSecondFactorResponse.
@@ -1068,7 +1283,7 @@ export type NewSecondFactor = Message<"granary.v1.NewSecondFactor"> & {
  * Use `create(NewSecondFactorSchema)` to create a new message.
  */
 export const NewSecondFactorSchema: GenMessage<NewSecondFactor> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 34);
+  messageDesc(file_granary_v1_member, 38);
 
 /**
  * @generated from message granary.v1.ChangeSecondFactorRequest
@@ -1133,7 +1348,7 @@ export type ChangeSecondFactorRequest = Message<"granary.v1.ChangeSecondFactorRe
  * Use `create(ChangeSecondFactorRequestSchema)` to create a new message.
  */
 export const ChangeSecondFactorRequestSchema: GenMessage<ChangeSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 35);
+  messageDesc(file_granary_v1_member, 39);
 
 /**
  * @generated from message granary.v1.ChangeSecondFactorResponse
@@ -1157,7 +1372,93 @@ export type ChangeSecondFactorResponse = Message<"granary.v1.ChangeSecondFactorR
  * Use `create(ChangeSecondFactorResponseSchema)` to create a new message.
  */
 export const ChangeSecondFactorResponseSchema: GenMessage<ChangeSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 36);
+  messageDesc(file_granary_v1_member, 40);
+
+/**
+ * @generated from message granary.v1.BeginSingleSignOnRequest
+ */
+export type BeginSingleSignOnRequest = Message<"granary.v1.BeginSingleSignOnRequest"> & {
+  /**
+   * The id of the tenant, as in SignInRequest.
+   *
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+};
+
+/**
+ * Describes the message granary.v1.BeginSingleSignOnRequest.
+ * Use `create(BeginSingleSignOnRequestSchema)` to create a new message.
+ */
+export const BeginSingleSignOnRequestSchema: GenMessage<BeginSingleSignOnRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 41);
+
+/**
+ * @generated from message granary.v1.BeginSingleSignOnResponse
+ */
+export type BeginSingleSignOnResponse = Message<"granary.v1.BeginSingleSignOnResponse"> & {
+  /**
+   * The provider's sign-in page.
+   *
+   * @generated from field: string authorization_url = 1;
+   */
+  authorizationUrl: string;
+
+  /**
+   * For FinishSingleSignOn, within 15 minutes. Keep it in the browser that signs in.
+   *
+   * @generated from field: string attempt = 2;
+   */
+  attempt: string;
+};
+
+/**
+ * Describes the message granary.v1.BeginSingleSignOnResponse.
+ * Use `create(BeginSingleSignOnResponseSchema)` to create a new message.
+ */
+export const BeginSingleSignOnResponseSchema: GenMessage<BeginSingleSignOnResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 42);
+
+/**
+ * @generated from message granary.v1.FinishSingleSignOnRequest
+ */
+export type FinishSingleSignOnRequest = Message<"granary.v1.FinishSingleSignOnRequest"> & {
+  /**
+   * @generated from field: string attempt = 1;
+   */
+  attempt: string;
+
+  /**
+   * The whole address to which the provider sent the browser back.
+   *
+   * @generated from field: string callback_url = 2;
+   */
+  callbackUrl: string;
+};
+
+/**
+ * Describes the message granary.v1.FinishSingleSignOnRequest.
+ * Use `create(FinishSingleSignOnRequestSchema)` to create a new message.
+ */
+export const FinishSingleSignOnRequestSchema: GenMessage<FinishSingleSignOnRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 43);
+
+/**
+ * @generated from message granary.v1.FinishSingleSignOnResponse
+ */
+export type FinishSingleSignOnResponse = Message<"granary.v1.FinishSingleSignOnResponse"> & {
+  /**
+   * @generated from field: granary.v1.Session session = 1;
+   */
+  session?: Session;
+};
+
+/**
+ * Describes the message granary.v1.FinishSingleSignOnResponse.
+ * Use `create(FinishSingleSignOnResponseSchema)` to create a new message.
+ */
+export const FinishSingleSignOnResponseSchema: GenMessage<FinishSingleSignOnResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 44);
 
 /**
  * @generated from message granary.v1.SignOutRequest
@@ -1176,7 +1477,7 @@ export type SignOutRequest = Message<"granary.v1.SignOutRequest"> & {
  * Use `create(SignOutRequestSchema)` to create a new message.
  */
 export const SignOutRequestSchema: GenMessage<SignOutRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 37);
+  messageDesc(file_granary_v1_member, 45);
 
 /**
  * A person's account at the source of a connector, which hides its email address.
@@ -1211,7 +1512,7 @@ export type SourceAccount = Message<"granary.v1.SourceAccount"> & {
  * Use `create(SourceAccountSchema)` to create a new message.
  */
 export const SourceAccountSchema: GenMessage<SourceAccount> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 38);
+  messageDesc(file_granary_v1_member, 46);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsRequest
@@ -1244,7 +1545,7 @@ export type ListSourceAccountsRequest = Message<"granary.v1.ListSourceAccountsRe
  * Use `create(ListSourceAccountsRequestSchema)` to create a new message.
  */
 export const ListSourceAccountsRequestSchema: GenMessage<ListSourceAccountsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 39);
+  messageDesc(file_granary_v1_member, 47);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsResponse
@@ -1268,7 +1569,7 @@ export type ListSourceAccountsResponse = Message<"granary.v1.ListSourceAccountsR
  * Use `create(ListSourceAccountsResponseSchema)` to create a new message.
  */
 export const ListSourceAccountsResponseSchema: GenMessage<ListSourceAccountsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 40);
+  messageDesc(file_granary_v1_member, 48);
 
 /**
  * @generated from message granary.v1.LinkSourceAccountRequest
@@ -1302,7 +1603,7 @@ export type LinkSourceAccountRequest = Message<"granary.v1.LinkSourceAccountRequ
  * Use `create(LinkSourceAccountRequestSchema)` to create a new message.
  */
 export const LinkSourceAccountRequestSchema: GenMessage<LinkSourceAccountRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 41);
+  messageDesc(file_granary_v1_member, 49);
 
 /**
  * Manages the members of the caller's tenant: people who sign in with their email address. A
@@ -1359,7 +1660,8 @@ export const MemberService: GenService<{
     output: typeof ListMembersResponseSchema;
   },
   /**
-   * Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
+   * Changes a member's roles, groups or address, or deactivates them. Errors: NOT_FOUND
+   * (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND), ALREADY_EXISTS (MEMBER_EXISTS).
    *
    * @generated from rpc granary.v1.MemberService.UpdateMember
    */
@@ -1405,6 +1707,18 @@ export const MemberService: GenService<{
     output: typeof EmptySchema;
   },
   /**
+   * Unlinks members from their accounts at identity providers, so that the next account that signs in
+   * with their address becomes theirs. Their sessions of single sign-on end. Errors: NOT_FOUND
+   * (MEMBER_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.MemberService.RelinkMembers
+   */
+  relinkMembers: {
+    methodKind: "unary";
+    input: typeof RelinkMembersRequestSchema;
+    output: typeof RelinkMembersResponseSchema;
+  },
+  /**
    * Returns the tenant's rules for signing in with a password.
    *
    * @generated from rpc granary.v1.MemberService.GetSignInPolicy
@@ -1416,7 +1730,7 @@ export const MemberService: GenService<{
   },
   /**
    * Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
-   * Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   * Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED, SSO_UNTESTED), NOT_FOUND (MEMBER_NOT_FOUND).
    *
    * @generated from rpc granary.v1.MemberService.UpdateSignInPolicy
    */
@@ -1453,9 +1767,10 @@ export const MemberService: GenService<{
 /**
  * Signs members in and out. These methods need no Authorization header, because each request
  * contains its own proof: a password, an invitation or a session. If the operator has turned
- * passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+ * passwords off, those that take a password or an invitation fail with FAILED_PRECONDITION
+ * (PASSWORDS_DISABLED), and if the tenant requires single sign-on, with SSO_REQUIRED.
  *
- * Every method that starts a session needs a code if the member has a second factor. Errors:
+ * With a password or an invitation, a member who has a second factor needs a code. Errors:
  * UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
  * FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
  *
@@ -1530,6 +1845,29 @@ export const SessionService: GenService<{
     methodKind: "unary";
     input: typeof ChangeSecondFactorRequestSchema;
     output: typeof ChangeSecondFactorResponseSchema;
+  },
+  /**
+   * Starts a sign-in at the tenant's identity provider, which must have a preset. Send the browser to
+   * the returned URL. Errors: FAILED_PRECONDITION (SSO_FAILED).
+   *
+   * @generated from rpc granary.v1.SessionService.BeginSingleSignOn
+   */
+  beginSingleSignOn: {
+    methodKind: "unary";
+    input: typeof BeginSingleSignOnRequestSchema;
+    output: typeof BeginSingleSignOnResponseSchema;
+  },
+  /**
+   * Redeems the provider's code, records the person as a member, and starts a session. Errors:
+   * FAILED_PRECONDITION (SSO_FAILED), PERMISSION_DENIED (SSO_REJECTED, MEMBER_DEACTIVATED),
+   * RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+   *
+   * @generated from rpc granary.v1.SessionService.FinishSingleSignOn
+   */
+  finishSingleSignOn: {
+    methodKind: "unary";
+    input: typeof FinishSingleSignOnRequestSchema;
+    output: typeof FinishSingleSignOnResponseSchema;
   },
   /**
    * Ends a session on every node within one second. Succeeds if the session does not exist.

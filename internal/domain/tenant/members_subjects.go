@@ -1,0 +1,91 @@
+package tenant
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/domain/principal"
+)
+
+// A member has two names. Admins, role bindings and access rules use the address, which can change and pass to somebody
+// else. What the member stores and does is recorded under their subject, which can do neither. So conversations, feedback,
+// keys, quotas and the audit log follow the person, and nothing has to be moved.
+
+// maxTokenSubjects bounds [Member.TokenSubjects]. An account that comes later has never been used without the link.
+const maxTokenSubjects = 8
+
+// Subject returns the id under which the member's data is stored.
+func (m Member) Subject() string { return cmp.Or(m.FixedSubject, m.Email) }
+
+// No digest and no id of an app has a space, so these keys cannot be mistaken for one.
+func idKey(id string) string           { return "id " + id }
+func subjectKey(subject string) string { return "subject " + principal.Fold(subject) }
+
+// FindID looks up a member by their id.
+func (ms *Members) FindID(id string) (Member, bool) { return ms.Find(ms.index[idKey(id)]) }
+
+// findTokenSubject looks up the member whose account's subject a principal names.
+func (ms *Members) findTokenSubject(name string) (Member, bool) {
+	subject, isUser := strings.CutPrefix(name, principal.UserPrefix)
+	if !isUser {
+		return Member{}, false
+	}
+
+	m, _ := ms.Find(ms.index[subjectKey(subject)])
+	return m, slices.ContainsFunc(m.Identities, func(i Identity) bool { return i.Subject == subject })
+}
+
+// AddressOf returns the name by which role bindings know a caller: the address of the member who has the subject, or
+// else the subject itself.
+func (ms *Members) AddressOf(subject string) string {
+	if m, _ := ms.Find(ms.index[subjectKey(subject)]); m.FixedSubject != "" && m.FixedSubject == subject {
+		return m.Email
+	}
+	return subject
+}
+
+// SubjectsOf returns the subjects under which the data of a user may be stored. New data goes under the first. The user
+// is named by an address, or by the subject of a token.
+func (ms *Members) SubjectsOf(user string) []string {
+	m, isMember := ms.Find(NormalizeEmail(user))
+	holder, isTaken := ms.Find(ms.index[subjectKey(user)])
+	switch {
+	case !isMember && isTaken && principal.SameUser(holder.Subject(), user):
+		return []string{numberedSubject(user, 0)} // the member who had this address has taken its data along
+	case !isMember:
+		return []string{user}
+	case m.Subject() == m.Email:
+		return append([]string{user}, m.TokenSubjects...) // earlier releases kept the letter case
+	}
+
+	subjects := append([]string{m.Subject()}, m.TokenSubjects...)
+	if !isTaken {
+		subjects = append(subjects, user)
+	}
+	return subjects
+}
+
+// newSubject returns the [Member.FixedSubject] of a new member.
+func (ms *Members) newSubject(email string) (subject string) {
+	for n := 2; ms.hasSubject(cmp.Or(subject, email)); n++ {
+		subject = numberedSubject(email, n)
+	}
+	return subject
+}
+
+func (ms *Members) hasSubject(subject string) bool { return ms.index[subjectKey(subject)] != "" }
+
+// numberedSubject tells the holders of one address apart, within the 256 bytes of a subject.
+func numberedSubject(email string, n int) string { return fmt.Sprintf("%.250s#%d", email, n) }
+
+// addTokenSubject gives a member what was stored under the subject of their token, unless that is somebody else's.
+func (ms *Members) addTokenSubject(m *Member, subject string) {
+	if _, isAddress := ms.Find(NormalizeEmail(subject)); isAddress || ms.hasSubject(subject) {
+		return
+	}
+	if len(m.TokenSubjects) < maxTokenSubjects {
+		m.TokenSubjects = append(slices.Clone(m.TokenSubjects), subject)
+	}
+}

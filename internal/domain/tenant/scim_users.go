@@ -1,0 +1,98 @@
+package tenant
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// IsProvisioned reports whether the identity provider maintains a member.
+func (s *SCIM) IsProvisioned(m Member) bool { return s.userOf[m.ID] != "" }
+
+// putUser decides what a new or changed user does to the members. It returns the id of the user's member.
+func (s *SCIM) putUser(
+	by Admin,
+	before, r SCIMResource,
+	newID string,
+	now time.Time,
+) (memberID string, events []kb.Event, err error) {
+	members := &s.owner.members
+	m, isMember := members.FindID(before.MemberID)
+
+	// Okta finds a leaver's user by the name that a newcomer has got, and activates it with the newcomer's id.
+	isReplaced := before.ExternalID != "" && r.ExternalID != "" && r.ExternalID != before.ExternalID
+	if before.Inactive && isReplaced && (!r.Inactive || strings.EqualFold(r.Name, before.Name)) {
+		events, isMember = s.leaveGroups(m), false
+	}
+
+	// Only what the provider changes is applied, so that it does not undo an admin's change. Nothing about an address may
+	// hold up a deactivation.
+	wantsAddress := r.Email != "" && (!isMember || !r.Inactive && (before.Inactive || r.Email != before.Email))
+	holder, isHeld := members.Find(r.Email)
+
+	switch {
+	case !wantsAddress || !isHeld || isMember && holder.ID == m.ID:
+	case holder.Deactivated:
+		// The leaver keeps their account under an address that nobody can have. A copy shows the next steps that.
+		vacated := &MemberAddressChanged{ID: holder.ID, Email: invalidAddress(holder.Email, holder.ID), Time: now}
+		events = append(events, vacated)
+		members = &s.owner.cloneAccess().members
+		members.apply(vacated)
+	case !isMember && !s.IsProvisioned(holder):
+		m, isMember = holder, true
+	default:
+		return "", nil, addressTakenError(r.Email)
+	}
+
+	if !isMember {
+		added, err := s.addMember(by, members, r, newID, now)
+		return newID, append(events, added...), err
+	}
+
+	switch {
+	case r.Inactive:
+		events = append(events, m.offboard(now)...)
+	case before.Inactive:
+		events = append(events, m.SetDeactivated(false, now)...)
+	}
+	if !wantsAddress {
+		return m.ID, events, nil
+	}
+
+	changed, err := members.ChangeAddress(m, r.Email, now)
+	return m.ID, append(events, changed...), err
+}
+
+// addMember decides the member of a new user, with the provider's default role.
+func (s *SCIM) addMember(by Admin, to *Members, r SCIMResource, id string, now time.Time) ([]kb.Event, error) {
+	m := Member{
+		ID:          id,
+		Email:       cmp.Or(r.Email, invalidAddress("no-address@scim", id)),
+		Created:     now,
+		Deactivated: r.Inactive,
+	}
+
+	var grants []Grant
+	if p := s.owner.sso.provider; p != nil && p.DefaultRole != "" && len(to.owner.GrantsOf(m.Email)) == 0 {
+		grants = []Grant{{Role: p.DefaultRole}}
+	}
+	return to.AddMember(by, m, grants, nil)
+}
+
+// invalidAddress returns an address of one member in the top-level domain that RFC 2606 reserves.
+func invalidAddress(email, memberID string) string {
+	return strings.ToLower(fmt.Sprintf("%.230s.%.10s.invalid", email, memberID))
+}
+
+// offboard decides to deactivate a member and to end their password, because the provider may later activate their user
+// for somebody else.
+func (m Member) offboard(now time.Time) []kb.Event {
+	events := m.SetDeactivated(true, now)
+	if m.PasswordHash != "" {
+		events = append(events, &CredentialsSet{Email: m.Email, ID: m.ID, Time: now})
+	}
+	return events
+}
