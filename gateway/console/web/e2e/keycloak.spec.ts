@@ -51,10 +51,10 @@ async function signIn(page: Page, url: string, user: string, tenant = "Acme"): P
   await page.locator("#kc-login").click();
 }
 
-/** Returns the provider's own token, without the prefix that the console adds. */
+/** Returns the token of the session. */
 async function tokenOf(page: Page): Promise<string> {
   await expect(page.getByRole("button", { name: "Sign out" })).toBeVisible();
-  return page.evaluate(() => JSON.parse(localStorage.getItem("granary.login.tenant") ?? "").token.split("~")[1]);
+  return (await page.context().cookies()).find(({ name }) => name.startsWith("granary-session"))?.value ?? "";
 }
 
 /** Searches with the token that the browser got, and returns the principals of the documents that it finds. */
@@ -71,7 +71,7 @@ async function findAndSignOut(page: Page, url: string): Promise<string[]> {
 }
 
 isolatedTest(
-  "M6, M8: after the Keycloak guide in two realms, users find only their documents @long",
+  "M6, M8, M9: after the Keycloak guide in two realms, users find only their documents @long",
   async ({ page }) => {
     isolatedTest.skip(!distribution, "GRANARY_TEST_KEYCLOAK names no Keycloak");
     isolatedTest.setTimeout(20 * 60_000);
@@ -79,7 +79,7 @@ isolatedTest(
     keycloak = new Keycloak();
     await keycloak.start();
     const url = `http://127.0.0.1:${await freePort()}`;
-    server = new Server({}, ["--allow-loopback"]);
+    server = new Server({ auth: { sso_max_age: "10s" } }, ["--allow-loopback"]);
     server.url = url;
     await server.start();
 
@@ -102,7 +102,7 @@ isolatedTest(
       await admin.call("MemberService/CreateMember", member);
     }
 
-    // Ada is no member. Her role and group come from Keycloak.
+    // Ada becomes a member. Her role and group come from Keycloak.
     await signIn(page, url, "ada");
     expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:finance", "user:ada@example.com"]);
 
@@ -111,11 +111,19 @@ isolatedTest(
     const ofGlobex = await tokenOf(page);
     const whoIs = (token: string) => new Caller({ url }, token).call("AccessService/WhoAmI");
     expect((await whoIs(ofGlobex)).tenant).toBe("tenants/globex");
-    await expect(whoIs(`acme~${ofGlobex}`)).rejects.toThrow("unauthenticated");
     expect(await findAndSignOut(page, url)).toEqual([]);
 
-    await globex.call("IdentityProviderService/DeleteIdentityProvider");
-    await expect(() => expect(whoIs(ofGlobex)).rejects.toThrow("unauthenticated")).toPass();
+    // A session follows her address at Keycloak, and ends when she is disabled there.
+    await signIn(page, url, "ada");
+    const ofAda = await tokenOf(page);
+    const changeAda = (setting: string) =>
+      keycloak?.run(
+        `kcadm.sh update "users/$(kcadm.sh get users -r acme -q username=ada --fields id --format csv --noquotes)" -r acme -s ${setting}`,
+      );
+    await changeAda("email=king@example.com");
+    await expect.poll(async () => (await whoIs(ofAda)).member, { timeout: 60_000 }).toBe("members/king@example.com");
+    await changeAda("enabled=false");
+    await expect(() => expect(whoIs(ofAda)).rejects.toThrow("unauthenticated")).toPass();
 
     // Bob's verified address links him to a member.
     await signIn(page, url, "bob");
@@ -125,7 +133,7 @@ isolatedTest(
     expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:legal"]);
 
     await signIn(page, url, "eve");
-    await expect(page.getByRole("alert")).toContainText("You have no role here");
+    await expect(page.getByRole("alert")).toContainText("has not marked your email address as verified");
 
     await admin.call("MemberService/DeleteMember", { name: "bob@example.com" });
     await signIn(page, url, "bob");

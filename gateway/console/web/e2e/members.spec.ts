@@ -69,7 +69,9 @@ test("M6: a colleague accepts an invitation, changes their password, and signs o
   await expect(page.getByText("Your password has been changed")).toBeVisible();
 
   // Signing out ends the session on the server too.
-  const token = await page.evaluate(() => JSON.parse(localStorage.getItem("granary.session") ?? "").tenant);
+  const token =
+    (await page.context().cookies()).find(({ name }) => name.endsWith(new URL(server.url).port))?.value ?? "";
+  expect((await new Caller(server, token).call("AccessService/WhoAmI")).subject).toBe(email);
   await button(page, "Sign out").click();
   const whoAmI = () => new Caller(server, token).call("AccessService/WhoAmI").catch(() => "rejected");
   await expect.poll(whoAmI).toBe("rejected");

@@ -61,6 +61,7 @@ test("M8: an admin sets the provider, and a user signs in there and returns to t
 }) => {
   await open("/access/sso", { tenant: acme });
   await expect(page.getByText(`${server.url}/console/sign-in/tenants/acme`)).toBeVisible();
+  await page.getByLabel("Provider", { exact: true }).selectOption("");
   await page.getByLabel("Issuer URL").fill(`${idp.url}/wrong`);
   await page.getByLabel("Client ID").fill("kb-console");
   await page.getByLabel("Button label").fill("Acme");

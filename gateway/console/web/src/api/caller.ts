@@ -37,3 +37,8 @@ export function useIsReader(): boolean | undefined {
   const edits = useHasRole("editor", "anywhere");
   return useCaller() && !edits;
 }
+
+/** Returns the name to show for a user. A member's subject stays the same when their address changes. */
+export function nameOf(caller?: WhoAmIResponse): string {
+  return caller?.member.replace(/^members\//, "") || (caller?.subject ?? "");
+}

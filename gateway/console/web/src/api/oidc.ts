@@ -1,4 +1,5 @@
-// The OpenID Connect authorization code flow with PKCE. Import it lazily: most visits do not need it.
+// The OpenID Connect authorization code flow with PKCE, for the server's issuers and for providers without a preset.
+// Their users need not be members, and so cannot have a session. Import it lazily: most visits do not need it.
 import { sleep } from "@granary/retry";
 import * as oauth from "oauth4webapi";
 import { serverUrl } from "./connection";
@@ -18,6 +19,8 @@ export interface Issuer {
   operator: boolean;
   /** Set for a tenant's own provider, and missing for the issuers in the server's configuration. */
   tenant?: string;
+  /** The server performs the sign-in, and the browser gets none of the provider's tokens. */
+  server?: boolean;
   /** Missing until the server has reached the issuer. */
   endpoints?: {
     authorization_endpoint: string;

@@ -4,11 +4,16 @@ import { Value } from "./value";
 
 /** A credential is valid for either the tenant API or the operator API, never for both. */
 export type Kind = "tenant" | "operator";
-/** The tokens at sign-in. Calls use `getToken` instead, since an issuer's token is renewed within a session. */
+/**
+ * The tokens at sign-in. Calls use `getToken` instead, since an issuer's token is renewed within a session. Of a member's
+ * session, this is only the CSRF token: the secret is in a cookie that scripts cannot read.
+ */
 export type Session = Partial<Record<Kind, string>>;
 export const kinds: Kind[] = ["tenant", "operator"];
 
 const sessionKey = "granary.session";
+/** Where a tab keeps a question while its user signs in again. */
+export const draftKey = "granary.draft";
 
 function readStored<T>(key: string): T | undefined {
   try {
@@ -45,7 +50,7 @@ export function storeLogin(kind: Kind, login?: Login): void {
 
 /** Ends a member's session on the server. Other tokens cannot be ended there. */
 function endMemberSession(token?: string): void {
-  if (!token?.startsWith("grnm_")) {
+  if (!/^grn[cm]_/.test(token ?? "")) {
     return;
   }
   void fetch(`${serverUrl}/granary.v1.SessionService/SignOut`, {
@@ -78,6 +83,7 @@ export function signOut(): void {
   for (const kind of kinds) {
     storeSession(kind);
   }
+  sessionStorage.removeItem(draftKey);
   notice.set({ left });
   void Promise.allSettled(left.map(async (login) => (await import("./oidc")).revoke(login)));
 }

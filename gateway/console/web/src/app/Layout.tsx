@@ -1,7 +1,7 @@
 import { Button, Group, Text, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
 import { type ReactNode, useRef } from "react";
 import { Link } from "wouter";
-import { useCaller, useHasRole, useIsReader } from "../api/caller";
+import { nameOf, useCaller, useHasRole, useIsReader } from "../api/caller";
 import { offline } from "../api/connection";
 import { session, signOut } from "../api/session";
 import { useValue } from "../api/value";
@@ -45,7 +45,7 @@ export function Layout({ children }: { children: ReactNode }): ReactNode {
           <Group gap="xs" ml="auto">
             {caller && (
               <Text size="sm" c="dimmed" visibleFrom="md" maw={280} truncate>
-                {caller.subject} · {idOf(caller.tenant)}
+                {nameOf(caller)} · {idOf(caller.tenant)}
               </Text>
             )}
             {caller?.member && (

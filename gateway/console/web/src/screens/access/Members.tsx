@@ -2,6 +2,7 @@ import { Alert, Badge, Button, Checkbox, Group, Text, TextInput } from "@mantine
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData } from "@tanstack/react-query";
 import { AccessService } from "@v1/access_pb";
+import { IdentityProviderService } from "@v1/identity_provider_pb";
 import { type BatchCreateMembersResponse, type Invitation, type Member, MemberService } from "@v1/member_pb";
 import { type ReactNode, useState } from "react";
 import { useCaller } from "../../api/caller";
@@ -9,7 +10,7 @@ import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
 import { Copyable } from "../../ui/Copyable";
 import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
-import { idOf } from "../../ui/format";
+import { count, idOf } from "../../ui/format";
 import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { EmptyState, QueryResult } from "../../ui/QueryResult";
@@ -18,6 +19,7 @@ import { useUrlParams } from "../../ui/urlParams";
 import { useSignInMethods } from "../signin/methods";
 import { Grants, grantFromForm, RoleField, RoleScopeFields, rankOf } from "./grants";
 import { Invited, InviteList } from "./InviteList";
+import { Deactivate, isLinked, MemberAccount, Relink } from "./MemberAccount";
 import { GroupsField, groupsFromForm, NewMemberFields, newMemberFromForm } from "./memberFields";
 import { bringIntoView } from "./OneTimeSecret";
 import { ResetSecondFactor, SecondFactorPolicy } from "./SecondFactors";
@@ -35,7 +37,9 @@ interface Issued {
 const columns: Columns<Member> = {
   Member: (member) => <b className="written">{member.email}</b>,
   Role: ({ grants }) => (grants.length > 0 ? <Grants grants={grants} /> : "none of their own"),
-  Groups: ({ groups }) => <span className="written">{groups.join(", ") || "none"}</span>,
+  Groups: ({ groups, provisionedGroups }) => (
+    <span className="written">{[...groups, ...provisionedGroups].join(", ") || "none"}</span>
+  ),
   Status: (member) => <Status member={member} />,
   "Second factor": (member) => <SecondFactorCell member={member} />,
 };
@@ -51,7 +55,8 @@ export function Members(): ReactNode {
   const [invited, setInvited] = useState<BatchCreateMembersResponse>();
 
   const hasPasswords = Boolean(methods?.passwords);
-  const hasSingleSignOn = Boolean(methods?.issuers.some(({ operator }) => !operator));
+  const provider = useCallQuery(IdentityProviderService.method.getIdentityProvider, {}).data?.identityProvider;
+  const hasSingleSignOn = Boolean(provider ?? methods?.issuers.some(({ operator }) => !operator));
   const chosen = list.data?.members.find(({ email }) => email === about);
 
   return (
@@ -89,6 +94,7 @@ export function Members(): ReactNode {
             actions={({ email }) => (
               <>
                 <RowAction verb="Edit" of={email} onClick={() => open("edit", email)} />
+                <RowAction verb="Manage" of={email} onClick={() => open("account", email)} />
                 {hasPasswords && <RowAction verb="New link" of={email} onClick={() => open("reset", email)} />}
                 <RowAction verb="Remove" of={email} onClick={() => open("remove", email)} />
               </>
@@ -108,6 +114,9 @@ export function Members(): ReactNode {
       {dialog === "invite" && <InviteList offerNoLink={hasPasswords && hasSingleSignOn} onInvited={setInvited} />}
       {dialog === "second-factor" && chosen && <ResetSecondFactor member={chosen} />}
       {dialog === "edit" && chosen && <EditMember member={chosen} />}
+      {dialog === "account" && chosen && <MemberAccount member={chosen} />}
+      {dialog === "deactivate" && chosen && <Deactivate member={chosen} />}
+      {dialog === "relink" && chosen && <Relink member={chosen} />}
       {dialog === "reset" && chosen && <ResetPassword member={chosen} onIssued={setIssued} />}
       {dialog === "remove" && chosen && <RemoveMember member={chosen} onRemoved={() => setIssued({})} />}
     </Section>
@@ -115,6 +124,17 @@ export function Members(): ReactNode {
 }
 
 function Status({ member }: { member: Member }): ReactNode {
+  if (member.deactivated) {
+    return (
+      <>
+        <Badge color="red">deactivated</Badge>
+        {member.apiKeys.length > 0 && <Subtext>still valid: {count(member.apiKeys.length, "API key")}</Subtext>}
+      </>
+    );
+  }
+  if (isLinked(member) && !member.hasPassword) {
+    return <Badge color="green">single sign-on</Badge>;
+  }
   if (member.hasPassword) {
     return (
       <>

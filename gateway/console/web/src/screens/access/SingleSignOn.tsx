@@ -7,7 +7,9 @@ import { Copyable } from "../../ui/Copyable";
 import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
+import { Relink } from "./MemberAccount";
 import { ProviderForm } from "./SingleSignOnForm";
+import { SingleSignOnPolicy } from "./SingleSignOnPolicy";
 
 const { getIdentityProvider, deleteIdentityProvider } = IdentityProviderService.method;
 
@@ -22,9 +24,14 @@ export function SingleSignOn(): ReactNode {
       about="Let your users sign in with their account at your OpenID Connect provider."
       actions={
         stored && (
-          <Button variant="default" onClick={() => open("remove")}>
-            Remove provider
-          </Button>
+          <>
+            <Button variant="default" onClick={() => open("relink")}>
+              Relink all members
+            </Button>
+            <Button variant="default" onClick={() => open("remove")}>
+              Remove provider
+            </Button>
+          </>
         )
       }
     >
@@ -34,6 +41,7 @@ export function SingleSignOn(): ReactNode {
             <Alert color={stored && !state.forbidden ? "green" : "gray"} role="status" className="written">
               {describe(state)}
             </Alert>
+            <SingleSignOnPolicy />
             {!state.forbidden && (
               <>
                 {stored?.clientId && <Copyable label="Sign-in link for your users" text={state.signInUrl} />}
@@ -44,6 +52,7 @@ export function SingleSignOn(): ReactNode {
           </Stack>
         )}
       </QueryResult>
+      {dialog === "relink" && <Relink />}
       {dialog === "remove" && (
         <CallDialog
           title="Remove the identity provider?"
@@ -77,11 +86,12 @@ function Registration({ state }: { state: GetIdentityProviderResponse }): ReactN
     <Paper p="md">
       <Stack gap="sm">
         <Text size="sm">
-          At your provider, register a public client (a single-page application) with exactly this redirect URI, and
-          allow its origin.
+          At your provider, register a client with exactly this redirect URI. To provision members with SCIM, give it
+          the SCIM URL, and an API key with the admin role as its token.
         </Text>
         <Copyable label="Redirect URI" text={state.redirectUri} />
-        <Copyable label="Audience for its tokens" text={state.tenantAudience} />
+        <Copyable label="SCIM URL" text={state.scimUrl} />
+        <Copyable label="Audience of its tokens for the API" text={state.tenantAudience} />
       </Stack>
     </Paper>
   );

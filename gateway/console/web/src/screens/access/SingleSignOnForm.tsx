@@ -1,24 +1,23 @@
-import { Button, Checkbox, Group, Paper, SimpleGrid, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import {
+  Button,
+  Checkbox,
+  Group,
+  NativeSelect,
+  Paper,
+  SimpleGrid,
+  Stack,
+  Text,
+  Textarea,
+  TextInput,
+} from "@mantine/core";
 import { type IdentityProvider, IdentityProviderService } from "@v1/identity_provider_pb";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { useCallMutation } from "../../api/calls";
-import { fieldValue, lines } from "../../ui/forms";
 import { ErrorAlert } from "../../ui/QueryResult";
+import { claims, presets, readSettings, roles } from "./providerSettings";
+import { TestResult, useTestSignIn } from "./TestSignIn";
 
 const { getIdentityProvider, setIdentityProvider } = IdentityProviderService.method;
-
-const roles = [
-  { role: "viewer", label: "Roles of viewers" },
-  { role: "editor", label: "Roles of editors" },
-  { role: "admin", label: "Roles of admins" },
-];
-
-const claims = [
-  { name: "rolesClaim", label: "Roles claim", placeholder: "roles" },
-  { name: "groupsClaim", label: "Groups claim", placeholder: "groups" },
-  { name: "subjectClaim", label: "Subject claim", placeholder: "sub" },
-  { name: "emailClaim", label: "Email claim for access rules", placeholder: "None" },
-] as const;
 
 /** Saves the settings of an identity provider, which the server checks first. */
 export function ProviderForm({
@@ -30,9 +29,13 @@ export function ProviderForm({
 }): ReactNode {
   const save = useCallMutation(setIdentityProvider, getIdentityProvider);
   const [mistake, setMistake] = useState<Error | null>(null);
+  const test = useTestSignIn();
+  const [preset, setPreset] = useState(stored?.preset ?? "oidc");
+  const chosen = presets.find(({ value }) => value === preset);
 
   function clearResult(): void {
     save.reset();
+    test.reset();
     setMistake(null);
   }
 
@@ -40,7 +43,12 @@ export function ProviderForm({
     event.preventDefault();
     clearResult();
     try {
-      save.mutate({ identityProvider: readSettings(new FormData(event.currentTarget)) });
+      const identityProvider = readSettings(new FormData(event.currentTarget));
+      if ((event.nativeEvent as SubmitEvent).submitter?.getAttribute("name") === "test") {
+        test.start(identityProvider);
+      } else {
+        save.mutate({ identityProvider });
+      }
     } catch (error) {
       setMistake(error as Error);
     }
@@ -50,32 +58,55 @@ export function ProviderForm({
     <Paper p="md">
       <form onSubmit={submit} onChange={clearResult}>
         <Stack gap="sm">
+          <NativeSelect
+            name="preset"
+            label="Provider"
+            description={chosen?.steps}
+            data={presets.map(({ value, label }) => ({ value, label }))}
+            value={preset}
+            onChange={({ target }) => setPreset(target.value)}
+          />
           <TextInput
+            key={String(preset === "google")}
             name="issuer"
             label="Issuer URL"
             description="Whoever controls this provider can sign in as any of your members."
             type="url"
-            placeholder="https://login.example.com/realms/acme"
+            placeholder={chosen?.issuer}
             required
             withAsterisk={false}
-            defaultValue={stored?.issuer}
+            defaultValue={preset === "google" && stored?.preset !== preset ? chosen?.issuer : stored?.issuer}
           />
           <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm">
             <TextInput name="clientId" label="Client ID" defaultValue={stored?.clientId} />
+            {preset && (
+              <TextInput name="clientSecret" label="Client secret" type="password" autoComplete="new-password" />
+            )}
+          </SimpleGrid>
+          {preset && stored?.hasClientSecret && (
+            <Checkbox name="keepSecret" label="Keep the stored secret unless another is entered" defaultChecked />
+          )}
+          <AdmissionFields stored={stored} preset={preset} />
+          <SimpleGrid cols={{ base: 1, sm: 3 }} spacing="sm">
             <TextInput
               name="displayName"
               label="Button label"
-              placeholder="The issuer's host"
+              placeholder="The provider's name"
               maxLength={64}
               defaultValue={stored?.displayName}
             />
             <TextInput name="audience" label="Audience" placeholder={defaultAudience} defaultValue={stored?.audience} />
-            <TextInput name="scopes" label="Scopes" placeholder="email" defaultValue={stored?.scopes.join(" ")} />
+            <TextInput
+              name="scopes"
+              label="Scopes"
+              placeholder={preset ? "The provider's usual ones" : "email"}
+              defaultValue={stored?.scopes.join(" ")}
+            />
           </SimpleGrid>
           <Checkbox
             name="useIdToken"
             label="Use the ID token"
-            description="For a provider that cannot issue access tokens with this audience."
+            description="For calls with the token of a provider that cannot issue access tokens with this audience."
             defaultChecked={stored?.useIdToken}
           />
           <RoleFields stored={stored} />
@@ -92,18 +123,63 @@ export function ProviderForm({
               .map((pair) => pair.join("="))
               .join("\n")}
           />
-          <ErrorAlert error={mistake ?? save.error} />
+          <ErrorAlert error={mistake ?? save.error ?? test.error} />
+          {test.result && <TestResult result={test.result} />}
           <Group gap="sm">
             <Button type="submit" loading={save.isPending}>
               Check and save
             </Button>
+            {preset && (
+              <Button type="submit" name="test" variant="default">
+                Test sign-in
+              </Button>
+            )}
             <Text size="sm" aria-live="polite">
-              {save.isSuccess ? "Saved." : stored && "A change disconnects the apps that users connected through it."}
+              {save.isSuccess
+                ? "Saved."
+                : stored?.preset === "" && "A change disconnects the apps that users connected through it."}
             </Text>
           </Group>
         </Stack>
       </form>
     </Paper>
+  );
+}
+
+/** Who may sign in. */
+function AdmissionFields({ stored, preset }: { stored?: IdentityProvider; preset: string }): ReactNode {
+  const defaultRoles = [
+    { value: "", label: "None: they need one beforehand" },
+    { value: "viewer", label: "Viewer" },
+    { value: "editor", label: "Editor" },
+  ];
+  return (
+    <>
+      <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm">
+        <TextInput
+          name="domains"
+          label="Allowed domains"
+          placeholder={preset === "google" ? "example.com" : "Any"}
+          required={preset === "google"}
+          withAsterisk={false}
+          defaultValue={stored?.domains.join(", ")}
+        />
+        {preset && (
+          <NativeSelect
+            name="defaultRole"
+            label="Role of new members"
+            data={defaultRoles}
+            defaultValue={stored?.defaultRole}
+          />
+        )}
+      </SimpleGrid>
+      <Checkbox
+        name="trustEmail"
+        label="Trust the provider's email addresses"
+        description="For a provider that does not mark them as verified. Users must not be able to choose their own."
+        defaultChecked={stored?.trustEmail}
+      />
+    </>
   );
 }
 
@@ -127,38 +203,4 @@ function RoleFields({ stored }: { stored?: IdentityProvider }): ReactNode {
       </SimpleGrid>
     </>
   );
-}
-
-function readSettings(form: FormData) {
-  const mappedRoles = roles.flatMap(({ role }) => lines(fieldValue(form, role)).map((name): Pair => [name, role]));
-  return {
-    issuer: fieldValue(form, "issuer"),
-    clientId: fieldValue(form, "clientId"),
-    displayName: fieldValue(form, "displayName"),
-    audience: fieldValue(form, "audience"),
-    scopes: fieldValue(form, "scopes").split(/\s+/).filter(Boolean),
-    useIdToken: form.has("useIdToken"),
-    roles: toRecord(mappedRoles),
-    parameters: toRecord(lines(fieldValue(form, "parameters")).map(parseParameter)),
-    ...Object.fromEntries(claims.map(({ name }) => [name, fieldValue(form, name)])),
-  };
-}
-
-type Pair = [name: string, value: string];
-
-function parseParameter(line: string): Pair {
-  const at = line.indexOf("=");
-  if (at < 1) {
-    throw new Error(`Write the parameter “${line}” as name=value.`);
-  }
-  return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
-}
-
-/** Refuses a repeated name, because one of its values would be lost. */
-function toRecord(pairs: Pair[]): Record<string, string> {
-  const repeated = pairs.find(([name], at) => pairs.findIndex(([other]) => other === name) < at);
-  if (repeated) {
-    throw new Error(`“${repeated[0]}” is listed twice.`);
-  }
-  return Object.fromEntries(pairs);
 }

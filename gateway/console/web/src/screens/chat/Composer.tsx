@@ -1,6 +1,7 @@
 import { Button, Group } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 import { excessOf } from "../../text/question";
+import { useDraft } from "./draft";
 import { QuestionField } from "./QuestionField";
 
 interface Props {
@@ -23,6 +24,7 @@ interface Props {
 export function Composer(props: Props): ReactNode {
   const { children, placeholder, initialText = "", streaming, onAsk, onSearch, onStop, onRestart } = props;
   const [text, setText] = useState(initialText);
+  useDraft(text, setText);
   const question = text.trim();
   const excess = excessOf(question);
   const canSend = question !== "" && excess === 0;

@@ -3,6 +3,7 @@ import { api } from "../../api/calls";
 import { session } from "../../api/session";
 import { Value } from "../../api/value";
 import { answerText, timeZone } from "../../text/answer";
+import { keepUntilAnswered } from "./draft";
 import { type AskRequest, fromSaved, RunningTurn, type Turn } from "./turn";
 
 /** The fields of an AskRequest that say where and how to answer. */
@@ -69,7 +70,10 @@ export class Conversation {
       return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
     };
     const restorable = discarded.filter((each) => each.saved || !isFailure(each));
-    await this.run(turn, (running) => running.ask(getRequest), restorable);
+    await keepUntilAnswered(
+      question,
+      this.run(turn, (running) => running.ask(getRequest), restorable),
+    );
   }
 
   /** Replaces the turns with the saved ones, unless an answer is arriving. It follows those that are in progress. */

@@ -7,6 +7,7 @@ import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { useCaller } from "../../api/caller";
 import { invalidate, useCallQuery } from "../../api/calls";
+import { session } from "../../api/session";
 import { useValue } from "../../api/value";
 import "../../text/prose.css";
 import { excessOf } from "../../text/question";
@@ -132,7 +133,11 @@ function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase
 
     void conversationOf(conversationId || UNSAVED)
       .ask(question, getOptions, replaced)
-      .then(() => invalidate(listConversations));
+      .then(() => {
+        // If the session has expired, a new conversation was never saved, and the next sign-in must not return to it.
+        if (!id && !session.get().tenant) navigate("/home", { replace: true });
+        return invalidate(listConversations);
+      });
     navigate(conversationId ? `/home/${conversationId}` : "/home", { replace: !query });
   }
 

@@ -3,7 +3,7 @@ import { useMutation } from "@tanstack/react-query";
 import { AccountService } from "@v1/account_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useCaller } from "../../api/caller";
+import { nameOf, useCaller } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
 import { idOf } from "../../ui/format";
 import { fieldValue } from "../../ui/forms";
@@ -29,12 +29,12 @@ export default function Account(): ReactNode {
   const account = own.data?.account;
   return (
     <Box maw={640} mx="auto" mt="4vh">
-      <Page title="Account" about={`${caller.subject} in the organization ${tenant}`}>
+      <Page title="Account" about={`${nameOf(caller)} in the organization ${tenant}`}>
         <ErrorAlert error={own.error} retry={own.refetch} />
         {caller.passwordSession && account && <SecondFactor tenant={tenant} account={account} />}
         {caller.passwordSession ? (
           <Section title="Password">
-            <ChangePassword tenant={tenant} email={caller.subject} needsCode={Boolean(account?.hasSecondFactor)} />
+            <ChangePassword tenant={tenant} email={nameOf(caller)} needsCode={Boolean(account?.hasSecondFactor)} />
           </Section>
         ) : (
           <Text>You did not sign in with a password, so there is none to change here.</Text>

@@ -1,7 +1,7 @@
 import { Alert, Box, Button, Group, List, Paper, Stack, Text } from "@mantine/core";
 import { AppService, type DescribeAuthorizationResponse } from "@v1/app_pb";
 import type { ReactNode } from "react";
-import { useCaller } from "../../api/caller";
+import { nameOf, useCaller } from "../../api/caller";
 import { useCallMutation, useCallQuery } from "../../api/calls";
 import { idOf } from "../../ui/format";
 import { Page } from "../../ui/Page";
@@ -39,7 +39,7 @@ function Consent({ query, request }: { query: string; request: DescribeAuthoriza
     <Paper p="lg">
       <Stack gap="sm">
         <Text className="written">
-          An app that calls itself <b>{app?.displayName}</b> wants to read documents as <b>{caller?.subject}</b> in the
+          An app that calls itself <b>{app?.displayName}</b> wants to read documents as <b>{nameOf(caller)}</b> in the
           organization <b>{idOf(caller?.tenant ?? "")}</b>.
         </Text>
         <List size="sm" spacing={4} className="written">

@@ -7,6 +7,7 @@ import { fetchTenantIssuer } from "../../api/tenantIssuer";
 import { fieldValue } from "../../ui/forms";
 import { useUrlParams } from "../../ui/urlParams";
 import { rememberedTenant } from "./methods";
+import { beginSignOn } from "./singleSignOn";
 
 /**
  * Leads to a tenant's own identity provider. The server lists none of them, so the tenant comes from the URL, from the
@@ -25,10 +26,11 @@ export function TenantSignOn({ defaultTenant = "" }: { defaultTenant?: string })
     onMutate: () => notice.set({}),
     onError: ({ message }) => notice.set({ problem: message }),
     async mutationFn(tenant: string) {
-      const [{ begin }, by] = await Promise.all([import("../../api/oidc"), fetchTenantIssuer(tenant)]);
+      const by = await fetchTenantIssuer(tenant);
       if (!by) {
         throw new Error(`No single sign-on is set up for “${tenant}”. Check the name, or ask your admin for a link.`);
       }
+      const begin = by.server ? beginSignOn : (await import("../../api/oidc")).begin;
       await begin(by, path + location.search + location.hash);
     },
   });

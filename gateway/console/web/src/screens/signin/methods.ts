@@ -110,7 +110,7 @@ export function rememberTenant(tenant: string): void {
 export async function callSessionService<T>(method: string, request: object): Promise<T> {
   const response = await fetchFromServer(`/granary.v1.SessionService/${method}`, {
     method: "POST",
-    headers: { "Content-Type": "application/json" },
+    headers: { "Content-Type": "application/json", "Granary-Session": "cookie" },
     body: JSON.stringify(request),
   });
   if (!response.ok) {
