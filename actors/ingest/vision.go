@@ -195,6 +195,8 @@ func (r *pageReader) warnings() (out []string) {
 			remark = "is missing, because " + cmp.Or(p.cause, r.failure)
 		case p.reading.IsUnchecked:
 			remark = "could not be checked against a text layer or OCR"
+		case p.reading.HasOtherText:
+			remark = "has sentences that neither the text layer nor OCR confirms"
 		case p.reading.HasOtherNumbers:
 			remark = "differs from OCR in some numbers, so the text has both"
 		default:

@@ -2,6 +2,7 @@ package pagetext
 
 import (
 	"errors"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ var (
 // Reading is an accepted transcription of a page.
 type Reading struct {
 	IsUnchecked     bool // the page has too little text of its own to confirm most of it
+	HasOtherText    bool // it has a sentence that neither the text layer nor OCR has
 	HasOtherNumbers bool // it lacks a few of the numbers that OCR has read
 
 	blocks []block
@@ -83,6 +85,7 @@ func (d *Document) Check(page int, reply string) (*Reading, error) {
 	}
 	return &Reading{
 		IsUnchecked:     isUnchecked,
+		HasOtherText:    d.hasUnknownSentence(text),
 		HasOtherNumbers: c.kind == pipeline.TextRecognized && omittedNumbers > 0,
 		blocks:          blocks,
 	}, nil
@@ -146,6 +149,24 @@ func (d *Document) checkAdditions(page int, reply string) error {
 	return nil
 }
 
+// hasUnknownSentence reports whether the document lacks most words of a sentence. That may be handwriting which OCR
+// has skipped, but models also invent small print that they cannot read.
+func (d *Document) hasUnknownSentence(reply string) bool {
+	const minUnknown = 4
+
+	for sentence := range sentencesOf(reply) {
+		words := wordsOf(sentence)
+		if unknown, _ := bagOf(words).without(d.words()).size(); unknown >= minUnknown && 2*unknown > len(words) {
+			return true
+		}
+	}
+	return false
+}
+
+func sentencesOf(text string) iter.Seq[string] {
+	return strings.Lines(sentenceEnd.ReplaceAllString(text, "$1$2\n"))
+}
+
 // lostSentences returns the sentences and rows of a page's own text that the reply lacks, or has changed. One word
 // counts as a change, unless OCR may have misread it.
 func (c comparison) lostSentences(own string) string {
@@ -153,7 +174,7 @@ func (c comparison) lostSentences(own string) string {
 	isExact := c.kind == pipeline.TextComplete || c.kind == pipeline.TextPartial
 
 	var lost strings.Builder
-	for sentence := range strings.Lines(sentenceEnd.ReplaceAllString(own, "$1$2\n")) {
+	for sentence := range sentencesOf(own) {
 		words := wordsOf(sentence)
 
 		// A word that the reply has elsewhere is missing here if it lacks its neighbors.

@@ -66,6 +66,15 @@ func TestAReplyIsCheckedAgainstItsPage_K9(t *testing.T) {
 	}
 }
 
+func TestASentenceThatOCRDidNotFindIsReported_K9(t *testing.T) {
+	for added, want := range map[string]bool{" Ann Lee": false, " This offer may change without notice.": true} {
+		reading, err := Open(onePage(pipeline.TextRecognized, terms)).Check(2, terms+added)
+		if err != nil || reading.HasOtherText != want {
+			t.Errorf("with %q: %+v, %v", added, reading, err)
+		}
+	}
+}
+
 func TestMarkdownHTMLAndDocTagsGiveTheSameBlocks_K4(t *testing.T) {
 	for _, reply := range []string{
 		"```markdown\n## **Prices**\n| Grain | Ton |\n|---|--:|\n| Rye | \\$7 |\n![logo](logo.png)\n```",
