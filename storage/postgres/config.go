@@ -40,6 +40,8 @@ const (
 	DefaultConns = 20
 	// MinConns is the lowest maximum that leaves each of a node's pools enough connections.
 	MinConns = 9
+	// MinShare is the lowest share of a node: two connections for leases, and one for each other pool.
+	MinShare = 5
 )
 
 // Config configures the connections to the database.
@@ -49,7 +51,7 @@ type Config struct {
 	URL Secret
 	// MaxConns bounds this node's connections; 0 means DefaultConns, and lower values are raised to MinConns. A
 	// fifth of them, at least two, are for bulk data, three for cross-tenant work, and two or three for leases
-	// and the view.
+	// and the view. With 0, the node also keeps to its share of the server's connections, see [Share].
 	MaxConns int
 	// LeaseTTL is the duration of a node's lease, by the server's clock. It must be the same on all nodes. 0
 	// means that of protocol.DefaultTiming.
@@ -61,9 +63,10 @@ type Config struct {
 	// After is set if the store succeeds one whose database was replaced.
 	After *Handover
 
-	schema string   // replaces the search path, unless it is empty
-	first  hostPort // the host to try first; zero: as in the URL
-	anchor *anchor  // checks the pools' new connections; nil disables the check
+	isPooled bool     // the URL leads to a session pooler
+	schema   string   // replaces the search path, unless it is empty
+	first    hostPort // the host to try first; zero: as in the URL
+	anchor   *anchor  // checks the pools' new connections; nil disables the check
 }
 
 // Session timeouts. They apply to all of the store's statements, and the URL cannot override them.
@@ -133,11 +136,21 @@ func setTimeouts(pc *pgxpool.Config, lock, statement time.Duration) {
 // poolSizes holds the number of connections of each pool.
 type poolSizes struct{ commits, bulk, wide, leases int32 }
 
-// poolSizes divides MaxConns among the pools. Garbage collection uses two cross-tenant connections while it
-// runs.
-func (c Config) poolSizes() (s poolSizes) {
-	n := int32(max(cmp.Or(c.MaxConns, DefaultConns), MinConns))
+// Share returns how many connections each node keeps by default, if the server accepts the given number. A twentieth
+// is left for nodes that start, backups and administrators.
+func Share(accepted, nodes int) int {
+	return min(max((accepted-accepted/20)/max(nodes, 1), MinShare), DefaultConns)
+}
+
+// divideConns divides a node's connections among its pools. Garbage collection uses two cross-tenant connections
+// while it runs, for which that pool exceeds a small share.
+func divideConns(conns int) (s poolSizes) {
+	n := int32(conns)
 	s.bulk, s.wide, s.leases = max(n/5, 2), 3, min(n/4, 3)
+	if n < MinConns {
+		s.bulk, s.wide, s.leases = 1, 1, 2
+	}
+
 	s.commits = n - s.bulk - s.wide - s.leases
 	return s
 }

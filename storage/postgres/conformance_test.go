@@ -105,7 +105,8 @@ func superuserPool(t testing.TB, like tenantPools) *pool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pool{Pool: pp, timeout: max(like.pool.timeout, longTimeout), acquireTimeout: longTimeout}
+	p := newPool(Config{}, cfg.MaxConns, max(like.pool.timeout, longTimeout))
+	p.Pool, p.acquireTimeout = pp, longTimeout
 	superuserPools.Store(like.pool, p) // openAt closes it
 	return p
 }

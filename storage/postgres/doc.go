@@ -60,6 +60,9 @@
 // While the server is unreachable, a circuit breaker on each of these two pools rejects tenants' statements
 // immediately (breaker.go). The breakers never block leases, the view, or acquiring and releasing grains.
 //
+// A refused connection is no outage while the pool has others: operations wait for those (shortage.go). Behind a
+// session pooler, settings are sent as statements (pooler.go).
+//
 // Invariants: INV1–INV5 of the journal, and these meanings of results:
 //
 //	nil               the server has committed (synchronous_commit is never off)

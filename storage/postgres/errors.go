@@ -28,6 +28,7 @@ const (
 
 // The standard SQLSTATEs that need special handling.
 const (
+	codeProtocol   = "08P01" // PgBouncer's code for its own errors
 	codeForeignKey = "23503"
 	codeNoTable    = "42P01"
 	codeReadOnly   = "25006" // the primary has become a standby

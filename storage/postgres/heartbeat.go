@@ -19,13 +19,15 @@ func (s *Store) Heartbeat(ctx context.Context) (reports int64, err error) {
 	beat := a.sent.Add(1)
 	var at *time.Time
 	var clusterID string
+	var nodes int32
 	err = s.leases.write(ctx, func(ctx context.Context, q querier) error {
 		return q.QueryRow(ctx, `
 			WITH beat AS (UPDATE node_heartbeat SET beat = greatest(beat, $2), server = $4, at = clock_timestamp()
 				WHERE id = $1 AND beat >= $3 RETURNING at)
 			SELECT (SELECT at FROM beat), coalesce((SELECT convert_from(value, 'UTF8') FROM cluster_secret WHERE name = 'cluster-id'), ''),
-				(SELECT count(*) FROM rewind_reports)`,
-			a.heartbeat, beat, a.acked.Load(), s.ServerToken()).Scan(&at, &clusterID, &reports)
+				(SELECT count(*) FROM rewind_reports),
+				(SELECT count(*) FROM node_heartbeat WHERE server <> '' AND at > now() - $5::interval)`,
+			a.heartbeat, beat, a.acked.Load(), s.ServerToken(), s.ttl).Scan(&at, &clusterID, &reports, &nodes)
 	})
 	switch {
 	case err != nil:
@@ -35,6 +37,7 @@ func (s *Store) Heartbeat(ctx context.Context) (reports int64, err error) {
 	}
 	a.acked.Store(beat)
 	s.beatTime.Store(at)
+	s.nodes.Store(nodes)
 	if s.ServerToken() != claimed.token { // PostgreSQL has restarted
 		if clusterID, err = s.Claim(ctx, Witness{ClusterID: claimed.clusterID, Running: true}); err != nil {
 			return 0, err

@@ -437,7 +437,8 @@ func TestB1_CrossTenantAccessIsListed(t *testing.T) {
 		"crossTenant",
 		"open",
 		"release",
-		"poolSizes",
+		"divideConns",
+		"installShares",
 	} // the functions that may use the pool directly
 	got := map[string][]string{}
 	names, err := filepath.Glob("*.go")

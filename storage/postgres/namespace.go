@@ -57,7 +57,7 @@ const selectNamespaceFacts = `
 	SELECT current_user, coalesce(current_schema(), ''),
 		coalesce((SELECT n.nspname FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
 			WHERE p.proname = 'granary_refuse' AND pg_function_is_visible(p.oid)), ''),
-		(SELECT source = 'client' FROM pg_settings WHERE name = 'search_path'),
+		(SELECT source IN ('client', 'session') FROM pg_settings WHERE name = 'search_path'),
 		EXISTS (` + foreignRelations + `),
 		has_database_privilege(current_database(), 'CREATE'),
 		own.oid IS NOT NULL,
@@ -127,15 +127,30 @@ func checkNamesAreFree(ctx context.Context, db *sql.DB) error {
 	return readError(ctx, err)
 }
 
-// openAsLogin connects as the login, with the search path that leads to c.schema.
-func (c Config) openAsLogin(ctx context.Context) (*sql.DB, error) {
+// openAsLogin connects as the login, with the search path that leads to c.schema. It notes in c whether the URL
+// leads to a session pooler.
+func (c *Config) openAsLogin(ctx context.Context) (*sql.DB, error) {
+	db, err := c.openChecked(ctx)
+	if !errors.Is(err, ErrPooler) {
+		return db, err
+	}
+
+	if err := c.checkSessionMode(ctx); err != nil {
+		return nil, err
+	}
+	c.isPooled = true
+	return c.openChecked(ctx)
+}
+
+// openChecked connects as the login, and verifies that settings reach the server.
+func (c Config) openChecked(ctx context.Context) (*sql.DB, error) {
 	pc, err := c.parse()
 	if err != nil {
 		return nil, err
 	}
 	setSession(pc, "row_security", "off")
 
-	db := stdlib.OpenDB(*pc.ConnConfig)
+	db := stdlib.OpenDB(*c.connConfig(pc))
 	if err := checkSession(ctx, db); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
@@ -143,7 +158,7 @@ func (c Config) openAsLogin(ctx context.Context) (*sql.DB, error) {
 }
 
 // locate is findNamespace with a connection of its own.
-func (c Config) locate(ctx context.Context) (namespace, error) {
+func (c *Config) locate(ctx context.Context) (namespace, error) {
 	db, err := c.openAsLogin(ctx)
 	if err != nil {
 		return namespace{}, err

@@ -37,7 +37,8 @@ func restrictPlans(pc *pgxpool.Config) {
 func allowAllPlans(ctx context.Context, q querier) error {
 	_, err := q.Exec(
 		ctx,
-		`SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name ~ '^enable_|_cost$' AND source = 'client'`,
+		`SELECT set_config(name, boot_val, false) FROM pg_settings
+		WHERE name ~ '^enable_|_cost$' AND source IN ('client', 'session')`,
 	)
 	return err
 }

@@ -1,9 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -41,13 +43,17 @@ type pool struct {
 	resets         atomic.Int64
 	answers        atomic.Int64 // operations that have succeeded
 	queue          *connQueue   // nil unless tenants share the pool
+	shortage       shortage
+	accepted       atomic.Int32 // how many connections the server accepts from all clients
 }
 
 // adjustSession applies the settings that depend on the server. It turns synchronous_commit on if it is off,
-// and keeps any other value. It sets transaction_timeout where that exists, since PostgreSQL 17.
+// and keeps any other value. It sets transaction_timeout where that exists, since PostgreSQL 17. It also reads the
+// limit of connections, which only a restart changes.
 const adjustSession = `
 	SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', false) END,
-		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', $1, false) END`
+		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', $1, false) END,
+		current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int`
 
 // openPool creates a pool whose sessions have the given role from the start. They never run as the login, which
 // owns the tables.
@@ -59,13 +65,24 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	setTimeouts(pc, lock, statement)
 	setSession(pc, "role", role)
 	restrictPlans(pc)
+	pc.ConnConfig = cfg.connConfig(pc)
+
+	p := newPool(cfg, size, statement)
+	pc.BeforeConnect = p.shortage.beforeConnect
 	pc.MaxConns = size
+	pc.MinConns, pc.MinIdleConns = 0, 0 // the hooks need the finished pool, so nothing may connect ahead of demand
 	pc.MaxConnLifetime, pc.MaxConnLifetimeJitter = 30*time.Minute, 5*time.Minute
 	pc.MaxConnIdleTime = 5 * time.Minute
 	pc.PingTimeout = time.Second
 	pc.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
-		_, err := c.Exec(ctx, adjustSession, pgx.QueryExecModeExec, millis(2*statement))
-		if err == nil && cfg.anchor != nil {
+		var accepted int32
+		err := c.QueryRow(ctx, adjustSession, pgx.QueryExecModeExec, millis(2*statement)).Scan(nil, nil, &accepted)
+		if err != nil {
+			return err
+		}
+
+		p.accepted.Store(accepted)
+		if cfg.anchor != nil {
 			err = cfg.anchor.admit(ctx, c)
 		}
 		return err
@@ -74,11 +91,24 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 		pc.ConnConfig.DialFunc = cfg.anchor.dialer(pc.ConnConfig.DialFunc)
 	}
 	// The pool outlives ctx, and uses only its values.
-	pp, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), pc)
+	p.Pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), pc)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
-	return &pool{Pool: pp, timeout: statement, acquireTimeout: min(connectTimeout, statement)}, nil
+	return p, nil
+}
+
+// newPool returns a pool that still lacks its connections.
+func newPool(cfg Config, size int32, statement time.Duration) *pool {
+	p := &pool{timeout: statement, acquireTimeout: min(connectTimeout, statement)}
+	p.shortage = shortage{
+		pool:     p,
+		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		isPooled: cfg.isPooled,
+		share:    func() int32 { return size },
+		released: make(chan struct{}, 1),
+	}
+	return p
 }
 
 // conn acquires a connection. If it fails, nothing has been sent.
@@ -88,12 +118,14 @@ func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	}
 	wait, cancel := context.WithTimeout(ctx, p.acquireTimeout)
 	defer cancel()
-	c, err := p.Acquire(wait)
+	c, err := p.shortage.acquire(wait)
 	switch {
 	case err == nil:
 		return c, nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case errors.Is(err, errAllInUse): // no sign of a lost database
+		return nil, err
 	}
 	return nil, connLostError{fmt.Errorf("%w: no connection: %w", storeapi.ErrUnavailable, err)}
 }
@@ -108,7 +140,7 @@ func (e connLostError) Unwrap() error { return e.error }
 // connLostError if the connection is closed.
 func (p *pool) release(c *pgxpool.Conn, err error) error {
 	broken := c.Conn().IsClosed()
-	c.Release()
+	p.shortage.release(c)
 	if err == nil {
 		p.answers.Add(1)
 	}

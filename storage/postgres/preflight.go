@@ -14,15 +14,15 @@ import (
 // ErrPooler means that the database URL points to a connection pooler that drops session settings. These
 // include the session's role, on which tenant isolation depends.
 var ErrPooler = errors.New(
-	"postgres: the database URL points to a connection pooler (such as PgBouncer) that does not forward session " +
-		"settings; connect directly to PostgreSQL",
+	"postgres: the database URL points to a connection pooler (such as PgBouncer) that does not keep session " +
+		"settings; use its session mode, or connect directly to PostgreSQL",
 )
 
 // checkSession verifies that session settings reach the server. db must be configured with row_security = off.
 // A pooler either rejects such settings or is configured to ignore them.
 func checkSession(ctx context.Context, db *sql.DB) error {
 	var security string
-	err := db.QueryRowContext(ctx, `SELECT current_setting('row_security')`).Scan(&security)
+	err := db.QueryRowContext(ctx, `SELECT current_setting('row_security')`, pgx.QueryExecModeExec).Scan(&security)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && strings.Contains(e.Message,
 		"unsupported startup parameter") {
 		return fmt.Errorf("%w (%s)", ErrPooler, e.Message)

@@ -2,11 +2,9 @@ package postgres
 
 import (
 	"errors"
-	"net"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"granary.dev/granary/internal/domain/storeapi"
@@ -30,47 +28,6 @@ func TestE5_MissingCreatePrivilegeReportsTheGrantToRun(t *testing.T) {
 	}
 	check(t, srv.Do(t.Context(), "kb", statement))
 	openAt(t, url)
-}
-
-// pooler starts a fake PgBouncer that rejects unknown startup parameters.
-func pooler(t *testing.T) (address string) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	ended := make(chan struct{})
-	t.Cleanup(func() { _ = l.Close(); <-ended })
-	go func() {
-		defer close(ended)
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			refuseSettings(c)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func refuseSettings(c net.Conn) {
-	defer c.Close()
-	b := pgproto3.NewBackend(c, c)
-	if _, err := b.ReceiveStartupMessage(); err != nil {
-		return
-	}
-	b.Send(&pgproto3.ErrorResponse{
-		Severity: "FATAL",
-		Code:     "08P01",
-		Message:  "unsupported startup parameter in options: jit",
-	})
-	_ = b.Flush()
-}
-
-func TestE5_PoolerThatRejectsSettingsIsAPermanentError(t *testing.T) {
-	_, err := Open(t.Context(), Config{URL: Secret("postgres://app:app@" + pooler(t) + "/kb?sslmode=disable")})
-	if !errors.Is(err, ErrPooler) || errors.Is(err, storeapi.ErrUnavailable) || !strings.Contains(err.Error(), "jit") {
-		t.Errorf("got %v, want %v", err, ErrPooler)
-	}
 }
 
 // A pooler that ignores settings looks like a server that was not sent any.

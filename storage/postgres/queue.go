@@ -72,5 +72,5 @@ func (t tenantPool) awaitConnection(ctx context.Context, turn *fair.Turn) error 
 			return t.breaker.Run(ctx, func(context.Context) error { return silent })
 		}
 	}
-	return fmt.Errorf("%w: all connections are in use", storeapi.ErrUnavailable)
+	return errAllInUse
 }

@@ -37,7 +37,7 @@ func CheckEmpty(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	db := stdlib.OpenDB(*pc.ConnConfig)
+	db := stdlib.OpenDB(*cfg.connConfig(pc))
 	defer func() { _ = db.Close() }() // read-only
 	var table sql.NullString
 	var migrated, hasKeys bool
@@ -64,7 +64,7 @@ func CheckEmpty(ctx context.Context, cfg Config) error {
 		return err
 	}
 	setSession(pc, "role", as.system) // the login itself sees no rows
-	conn, err := pgx.ConnectConfig(ctx, pc.ConnConfig)
+	conn, err := pgx.ConnectConfig(ctx, cfg.connConfig(pc))
 	if err != nil {
 		return fmt.Errorf("postgres: connect: %w", readError(ctx, err))
 	}
@@ -99,7 +99,7 @@ func Restore(ctx context.Context, cfg Config, r *backup.Reader, revival storeapi
 	}
 	setTimeouts(pc, bulkLock, 0)
 	setSession(pc, "synchronous_commit", "on")
-	conn, err := pgx.ConnectConfig(ctx, pc.ConnConfig)
+	conn, err := pgx.ConnectConfig(ctx, cfg.connConfig(pc))
 	if err != nil {
 		return fmt.Errorf("postgres: connect: %w", readError(ctx, err))
 	}

@@ -63,7 +63,7 @@ func migrateSchema(ctx context.Context, cfg Config, log *slog.Logger) (as roles,
 	setTimeouts(pc, migrationLockTimeout, 0)
 	setSession(pc, "row_security", "off")                      // fail rather than skip hidden rows
 	setSession(pc, "idle_in_transaction_session_timeout", "0") // a migration may pause between statements
-	db := stdlib.OpenDB(*pc.ConnConfig)
+	db := stdlib.OpenDB(*cfg.connConfig(pc))
 	defer func() { _ = db.Close() }() // everything is committed by then
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {

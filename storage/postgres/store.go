@@ -34,6 +34,7 @@ type Store struct {
 	isSuccessor bool // of a store that was replaced
 	claimed     atomic.Pointer[claim]
 	beatTime    atomic.Pointer[time.Time]
+	nodes       atomic.Int32              // that use the database, as of the last heartbeat
 	firstLeases atomic.Pointer[leaseEnds] // at the first Claim
 	provenPeers sync.Map                  // addresses that passed IsUsedBy
 
@@ -87,7 +88,7 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 	if s.codec, err = codec.New(); err != nil {
 		return err
 	}
-	n := cfg.poolSizes()
+	n := divideConns(max(cmp.Or(cfg.MaxConns, DefaultConns), MinConns))
 	if s.commits.pool, err = openPool(ctx, cfg, as.tenant, n.commits, lockTimeout, commitTimeout); err != nil {
 		return err
 	}
@@ -101,9 +102,30 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 		return err
 	}
 	s.leases.timeout, s.leases.acquireTimeout = leaseCall, leaseCall
+	s.installShares(cfg.MaxConns == 0)
 	s.installQueues()
 	s.installBreakers(cfg.Breakers)
 	return errors.Join(s.checkEncoding(ctx), s.checkIsolation(ctx))
+}
+
+// installShares tells the pools how to get by when connections are short. If isAutomatic is set, they shrink as the
+// cluster grows.
+func (s *Store) installShares(isAutomatic bool) {
+	donors := []*pool{s.commits.pool, s.bulk.pool, s.wide} // a node must never lose its lease to a request
+
+	for p, part := range map[*pool]func(poolSizes) int32{
+		s.commits.pool: func(n poolSizes) int32 { return n.commits },
+		s.bulk.pool:    func(n poolSizes) int32 { return n.bulk },
+		s.wide:         func(n poolSizes) int32 { return n.wide },
+		s.leases:       func(n poolSizes) int32 { return n.leases },
+	} {
+		p.shortage.donors = donors
+		if isAutomatic {
+			p.shortage.share = func() int32 {
+				return part(divideConns(Share(int(p.accepted.Load()), int(s.nodes.Load()))))
+			}
+		}
+	}
 }
 
 // checkEncoding rejects a database whose encoding is not UTF-8, because keys would not round-trip.

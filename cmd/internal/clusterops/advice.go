@@ -116,7 +116,7 @@ func (s *Service) collectDescriptions(
 // adviseConnections warns if PostgreSQL accepts fewer connections than the nodes' pools can open.
 func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 	if each == 0 {
-		each = postgres.DefaultConns
+		each = postgres.Share(maxConnections, nodes)
 	}
 	if nodes*each <= maxConnections {
 		return nil
@@ -130,8 +130,8 @@ func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 				each,
 				maxConnections,
 			),
-			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.",
-			Command: fmt.Sprintf("store_connections: %d", max(maxConnections/nodes, postgres.MinConns)),
+			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or leave store_connections unset, so that the nodes divide the connections.",
+			Command: fmt.Sprintf("ALTER SYSTEM SET max_connections = %d;", (nodes+1)*each),
 		},
 	}
 }

@@ -32,7 +32,7 @@ func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
 	for want, got := range map[string][]*v1.Advice{
 		"20 % of operations waited 50ms for one of 11 connections (commits)":                pool(5000, 1000, 50),
 		"reranking took 200ms on average over 500 searches and changed the top result in 3": reranking(500, 3),
-		"9 nodes can open 20 connections each, but PostgreSQL allows 97":                    adviseConnections(9, 0, 97),
+		"9 nodes can open 20 connections each, but PostgreSQL allows 97":                    adviseConnections(9, 20, 97),
 		"the audit log takes 4 MiB, and recorded 100000 requests in the last 7 days":        adviseAudit(0, 4<<20, 100_000),
 		"the audit log takes 100 MiB, and recorded 0 requests in the last 7 days":           adviseAudit(0, 100<<20, 0),
 	} {
@@ -48,7 +48,7 @@ func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
 		"no waits":          pool(5000, 0, 0),
 		"few searches":      reranking(99, 0),
 		"it helps":          reranking(500, 50),
-		"room enough":       adviseConnections(4, 0, 97),
+		"room enough":       adviseConnections(150, 0, 1197),
 		"none":              adviseConnections(0, 0, 97),
 		"a small audit log": adviseAudit(0, 99<<20, 99_999),
 		"audit retention":   adviseAudit(24*time.Hour, 1<<40, 1e9),
@@ -57,7 +57,7 @@ func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
 			t.Errorf("%s: %+v", why, got)
 		}
 	}
-	if a := adviseConnections(30, 20, 97); !strings.HasSuffix(a[0].Command, " 9") {
+	if a := adviseConnections(30, 20, 97); !strings.HasSuffix(a[0].Command, " 620;") {
 		t.Errorf("fewer than a node needs: %+v", a)
 	}
 }

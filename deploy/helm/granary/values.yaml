@@ -100,7 +100,7 @@ autoscaler:
   server: ""  # API URL; default: the Service. With tls.secretName it uses HTTPS, and the certificate must have its name
   # Secret with the CA of the API's certificate under the key "ca.crt"; default: the system trust store.
   caSecret: ""
-  # Each node opens up to 20 database connections, so raise max_connections with these ranges.
+  # The nodes divide the database's connections. The default max_connections is enough for 150 of them.
   gateways: 3-20
   hosts: 3-35
   workers: 1-20 # with workers.enabled
@@ -150,7 +150,7 @@ postgres:
   # connections open, so it always waits this long.
   smartShutdownTimeout: 5
   parameters:
-    # Default: 1200, or 1600 with autoscaled workers. That is 20 for each node, and some for administration.
+    # Default: 1200, or 1600 with autoscaled workers. Each node takes an equal share, up to 20.
     max_connections: ""
     shared_buffers: 256MB
     effective_cache_size: 1GB

@@ -11,12 +11,14 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 	for values, c := range map[string]struct{ has, lacks []string }{
 		"": {[]string{`cidr: "::/0", except: ["fc00::/7","fe80::/10"]`}, []string{warning}},
 		"{autoscaler: {enabled: true, caSecret: ca, gateways: 3-50, hosts: 3-100}, tls: {secretName: api}}": {
-			[]string{"--server=https://granary:80", "--ca-file=/etc/granary/ca/ca.crt", "secretName: ca,", "3020 " + warning}, nil},
+			[]string{"--server=https://granary:80", "--ca-file=/etc/granary/ca/ca.crt", "secretName: ca,"}, []string{warning}},
+		"{autoscaler: {enabled: true, gateways: 3-50, hosts: 3-100}, config: {store_connections: 20}}": {
+			[]string{"3020 " + warning}, nil},
 		"workers: {enabled: true}": {[]string{`max_connections: "1200"`}, []string{warning}},
 		"{autoscaler: {enabled: true}, workers: {enabled: true}}": {
 			[]string{`max_connections: "1600"`, "shared_buffers: 256MB"}, []string{warning}},
-		`postgres: {parameters: {max_connections: "300"}}`: {
-			[]string{`max_connections: "300"`, warning}, nil},
+		`postgres: {parameters: {max_connections: "50"}}`: {
+			[]string{`max_connections: "50"`, warning}, nil},
 		"autoscaler: {enabled: true}":                      {[]string{"--server=http://granary:80"}, []string{"--ca-file", warning}},
 		"networkPolicies: {blockedNetworks: [10.0.0.0/8]}": {[]string{`except: ["10.0.0.0/8"]`, `except: ["fc00::/7","fe80::/10"]`}, nil},
 	} {

@@ -179,7 +179,8 @@ func MariaDB(t testing.TB) (address string) {
 
 // PgBouncer runs a pooler in transaction mode before a PostgreSQL server until the test ends, and returns its address.
 // It knows one account, and has two backends, which it uses in turn.
-func PgBouncer(t testing.TB, server, account, password string) (address string) {
+// Settings such as "pool_mode = session" override that.
+func PgBouncer(t testing.TB, server, account, password string, settings ...string) (address string) {
 	const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
 
 	i := newInstance(t)
@@ -199,7 +200,7 @@ auth_file = users
 pool_mode = transaction
 default_pool_size = 2
 server_round_robin = 1
-`, host, serverPort, port))
+`, host, serverPort, port)+strings.Join(settings, "\n")+"\n")
 
 	args := []string{"conf"}
 	if os.Geteuid() == 0 { // PgBouncer does not run as root

@@ -89,9 +89,9 @@ annotations: {granary.dev/replicas: autoscaled}
 {{- end }}
 {{- end }}
 
-{{/* Maximum number of PostgreSQL connections of all nodes, with the extra gateway of a rolling update. */}}
+{{/* PostgreSQL connections that all nodes need, with the extra gateway of a rolling update. By default they divide what there is, and 7 each suffice. */}}
 {{- define "granary.connections" -}}
-{{- $each := int (dig "store_connections" 20 .Values.config) }}
+{{- $each := int (dig "store_connections" 7 .Values.config) }}
 {{- $gateways := ternary .Values.gateway.autoscaling.maxReplicas .Values.gateway.replicas .Values.gateway.autoscaling.enabled }}
 {{- $hosts := .Values.hosts.replicas }}
 {{- if .Values.autoscaler.enabled }}
