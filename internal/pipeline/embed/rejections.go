@@ -156,7 +156,12 @@ func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]
 		maxWait = maxPartWait
 	}
 	for failures := 0; ; failures++ {
+		if err := t.r.quota.awaitTurn(ctx); err != nil {
+			return nil, err
+		}
+
 		vectors, err := t.r.request(ctx, texts, passage)
+		t.r.quota.recordPassages(err)
 		if isTooLarge(err) {
 			t.patient = true
 			return nil, err
@@ -172,6 +177,10 @@ func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]
 		if waited > maxWait {
 			t.r.limits.recordRateLimited(len(texts), time.Now())
 			return nil, err
+		}
+
+		if asked {
+			t.r.quota.pausePassages(min(pause, maxYield))
 		}
 		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return nil, err

@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -30,6 +32,9 @@ const (
 	bytesPerNumber   = 64
 	responseOverhead = 64 << 10
 )
+
+// maxQueryWait is how long a search waits for the rate limit before it falls back to keywords.
+const maxQueryWait = 2500 * time.Millisecond
 
 // DefaultTimeout is the upper limit of a request. The actual timeout adapts to the service's speed.
 const DefaultTimeout = 10 * time.Minute
@@ -139,10 +144,12 @@ type Remote struct {
 	client *service.Client
 	native *service.Client // nil if the service has no native API
 	limits adaptiveLimits
+	quota  quota
 	outage *service.Watch
 
 	queries      *fair.Queue
 	queryBreaker *breaker.Breaker // opens when queries time out although passages succeed
+	queryLimited atomic.Bool      // the last query gave up waiting for the rate limit
 
 	mu      sync.Mutex
 	variant requestVariant
@@ -181,10 +188,10 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 	return r, nil
 }
 
-// queryBreakerRules returns the circuit breaker rules for queries. A rejected text is not a failure.
+// queryBreakerRules returns the circuit breaker rules for queries. A rejected text or a rate limit is no failure.
 func queryBreakerRules() breaker.Rules {
 	return breaker.Rules{
-		IsFailure:   func(err error) bool { return !service.IsRejection(err) },
+		IsFailure:   func(err error) bool { return !service.IsRejection(err) && !isRateLimited(err) },
 		IsRetryable: service.IsTransient,
 		Kind:        pipeline.ReasonOf,
 	}
@@ -259,16 +266,14 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 	}
 	defer turn.End()
 
-	if outage := r.outage.State(); outage.Err != nil {
-		return nil, outage.Err
+	// A rate limit that has stopped passages may still have room for a query.
+	if err := r.outage.State().Err; err != nil && (!isRateLimited(err) || r.queryLimited.Load()) {
+		return nil, err
 	}
+
 	text, start := strings.ToValidUTF8(in.Text, "\uFFFD"), time.Now()
 	for {
-		var vectors [][]float32
-		err := r.queryBreaker.Retry(ctx, func(ctx context.Context) (err error) {
-			vectors, err = r.request(ctx, []string{text}, query)
-			return err
-		})
+		vectors, err := r.requestQuery(ctx, text)
 		if breaker.IsRejected(err) {
 			return nil, r.client.Error("TIMEOUT", err, "timed out on recent queries, so its circuit breaker is open.")
 		}
@@ -287,6 +292,31 @@ func (r *Remote) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, e
 			if ctx.Err() == nil && !service.IsRejection(err) && !r.outage.SucceededSince(start) {
 				r.outage.MarkUnavailable(err)
 			}
+			return nil, err
+		}
+	}
+}
+
+// requestQuery embeds a query. It waits out a brief rate limit, and holds passages back meanwhile.
+func (r *Remote) requestQuery(ctx context.Context, text string) (vectors [][]float32, err error) {
+	deadline := time.Now().Add(maxQueryWait)
+	for failures := 0; ; failures++ {
+		err = r.queryBreaker.Retry(ctx, func(ctx context.Context) (err error) {
+			vectors, err = r.request(ctx, []string{text}, query)
+			return err
+		})
+		retryAfter, _ := service.RetryAfter(err)
+		r.quota.recordQuery(err, retryAfter)
+
+		// Retry-After is rounded up to seconds, so a short one is not waited out in full.
+		pause := rateLimitBackoff.Delay(failures)
+		if !isRateLimited(err) || retryAfter > maxQueryWait || pause > time.Until(deadline) {
+			r.queryLimited.Store(isRateLimited(err))
+			return vectors, err
+		}
+
+		r.quota.pausePassages(2 * pause)
+		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 	}
@@ -312,6 +342,8 @@ func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors 
 		vectors, err = r.call(ctx, texts, as, r.currentVariant(), limit)
 	}
 	switch {
+	case err == nil && as == query && isRateLimited(r.outage.State().Err):
+		// Passages still have to wait for as long as the service has asked.
 	case err == nil:
 		if as == passage {
 			r.limits.recordLatency(len(texts), time.Since(start))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
@@ -24,6 +25,11 @@ const (
 func isTooLarge(err error) bool {
 	s, ok := errors.AsType[*service.StatusError](err)
 	return ok && s.TooLarge
+}
+
+// isRateLimited reports whether a request was refused that may pass later.
+func isRateLimited(err error) bool {
+	return pipeline.ReasonOf(err) == ReasonRateLimited && !isTooLarge(err)
 }
 
 // isMissingRoute reports whether a status may come from a proxy that does not forward the path.
