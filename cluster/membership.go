@@ -100,6 +100,7 @@ func (s *membership) start(ctx context.Context) error {
 		Database: s.cfg.Database,
 		Logger:   s.log,
 		Handler:  (*server)(s),
+		Memory:   s.cfg.RequestMemory,
 	})
 	if err != nil {
 		s.client.Close()

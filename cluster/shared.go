@@ -41,6 +41,8 @@ type Shared struct {
 	Advertise string      // host:port to advertise; "" = the listen address
 	ClientTLS *tls.Config // nil for plaintext
 	ServerTLS *tls.Config
+	// RequestMemory bounds the memory of other nodes' calls to this one, in bytes; 0 means the transport's default.
+	RequestMemory int64
 
 	Gossip GossipConfig
 

@@ -168,6 +168,8 @@ type HTTP struct {
 	TrustedProxies []netip.Prefix
 	// Pages are served without authentication, by patterns of [http.ServeMux]: the console.
 	Pages map[string]http.Handler
+	// RequestMemory is the memory for the bodies of requests in bytes, see package admission; 0 means 1 GiB.
+	RequestMemory int64
 	// Grace is how long requests may continue after Shutdown is called; 0 means 0.5 s.
 	Grace time.Duration
 }
@@ -220,6 +222,9 @@ func (c *Config) complete() error {
 	}
 	if c.Grace < 0 {
 		problems = append(problems, errors.New("gateway: Grace is negative"))
+	}
+	if c.RequestMemory <= 0 {
+		c.RequestMemory = defaultRequestMemory
 	}
 	if c.Grace == 0 {
 		c.Grace = defaultGrace

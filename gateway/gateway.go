@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"connectrpc.com/grpcreflect/v2"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/httpcompat"
@@ -41,6 +42,7 @@ type Gateway struct {
 	validator protovalidate.Validator
 	health    *healthServer
 	auth      *caller.Authenticator
+	admission *admission.Controller
 	backend   *service.Backend
 	idle      rpc.IdleTimes
 	resources map[string]resourceFields // the resource fields of requests, by procedure
@@ -85,6 +87,7 @@ func New(cfg Config) (*Gateway, error) {
 		RefuseUnknownTenants: cfg.RefuseUnknownTenants,
 		PasswordsDisabled:    cfg.Passwords.Disabled,
 	}, g.log)
+	g.admission = admission.New(cfg.RequestMemory, g.memoryAccountOf)
 	g.backend = &service.Backend{
 		Auth:      g.auth,
 		Grains:    cfg.Grains,
@@ -128,7 +131,7 @@ func (g *Gateway) Handler() http.Handler { return g.handler }
 // apiServer holds the RPCs that need a tenant's credential.
 func (g *Gateway) apiServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.auth.Authenticate, g.refuseWhenFull, g.validate, g.cacheReads)
+		g.deadline, g.auth.Authenticate, g.refuseWhenFull, reserveMemory, g.validate, g.cacheReads)
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	members.Register(s, g.backend, members.Config{
 		Passwords:     g.cfg.Passwords,
@@ -163,7 +166,7 @@ func (g *Gateway) apiServer() *connect.Server {
 // both kinds of credential.
 func (g *Gateway) operatorServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, g.validate, neverCached)
+		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, reserveMemory, g.validate, neverCached)
 	operator.Register(s, g.backend, operator.Config{
 		Cluster:    g.cfg.Cluster,
 		SingleNode: g.cfg.SingleNode,
@@ -214,29 +217,11 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 		connecthttp.WithCompressMinBytes(compressMinBytes),
 		connecthttp.WithReadMaxBytes(readMaxBytes),
 		connecthttp.WithConditionalOptions(func(spec connect.Spec) []connecthttp.Option {
-			switch spec.Procedure {
-			case granaryv1connect.DocumentServiceCreateDocumentProcedure,
-				granaryv1connect.DocumentServiceAppendUploadProcedure,
-				granaryv1connect.DraftServiceAddDraftSourceProcedure,
-				granaryv1connect.FileServiceCreateFileProcedure,
-				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure,
-				granaryv1connect.DocumentServiceBatchUploadDocumentsProcedure,
-				granaryv1connect.DocumentServiceImportRecordsProcedure,
-				granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
-				granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
-				// 4 MiB of inline content, which JSON escapes and base64 expand.
-				return []connecthttp.Option{connecthttp.WithReadMaxBytes(inlineMaxBytes)}
-			case granaryv1connect.DocumentServiceUploadDocumentProcedure,
-				granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
-				granaryv1connect.ArchiveServiceImportTenantProcedure,
-				granaryv1connect.FileServiceUploadFileProcedure,
-				granaryv1connect.FileServiceUploadPartProcedure,
-				granaryv1connect.BackupServiceRestoreBackupProcedure:
-				return []connecthttp.Option{connecthttp.WithReadMaxBytes(streamMaxBytes)}
-			case granaryv1connect.BackupServiceStreamBackupProcedure: // ciphertext does not compress
-				return []connecthttp.Option{connecthttp.WithCompressMinBytes(2 * rpc.PieceBytes)}
+			limit := connecthttp.WithReadMaxBytes(maxMessageBytes(spec))
+			if spec.Procedure == granaryv1connect.BackupServiceStreamBackupProcedure { // ciphertext does not compress
+				return []connecthttp.Option{limit, connecthttp.WithCompressMinBytes(2 * rpc.PieceBytes)}
 			}
-			return nil
+			return []connecthttp.Option{limit}
 		}),
 	}
 	for _, server := range []*connect.Server{api, ops, open} {
@@ -256,5 +241,5 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}
-	return g.boundConnections(disableProxyBuffering(g.cors(sessioncookie.Resolve(mux)))), nil
+	return g.boundConnections(disableProxyBuffering(g.cors(sessioncookie.Resolve(g.admission.Handler(mux))))), nil
 }

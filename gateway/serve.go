@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/httpcompat"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/apierror"
@@ -35,9 +36,14 @@ func (g *Gateway) newServer() *http.Server {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true) // gRPC without TLS, for loopback and meshes
 	return &http.Server{
-		Handler:           g.handler,
-		Protocols:         protocols,
-		HTTP2:             &http.HTTP2Config{SendPingTimeout: pingTime, PingTimeout: pingTime},
+		Handler:   g.handler,
+		Protocols: protocols,
+		HTTP2: &http.HTTP2Config{
+			SendPingTimeout:               pingTime,
+			PingTimeout:                   pingTime,
+			MaxReceiveBufferPerStream:     admission.StreamWindow,
+			MaxReceiveBufferPerConnection: admission.ConnectionWindow,
+		},
 		BaseContext:       func(net.Listener) context.Context { return g.base },
 		ReadHeaderTimeout: readHeaderTime,
 		IdleTimeout:       idleTime,

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 )
@@ -88,9 +89,12 @@ func (s *checkedStream) Receive(msg any) error {
 	return s.g.valid(m)
 }
 
-// receiveError converts a failure to read a message. Except for context errors and disconnects, it blames the client's
-// input.
+// receiveError converts a failure to read a message. Except for context errors, disconnects and lack of memory, it
+// blames the client's input.
 func (g *Gateway) receiveError(ctx context.Context, err error) error {
+	if refusal := admission.Refusal(ctx); refusal != nil {
+		return refusal
+	}
 	if errors.Is(err, io.EOF) || ctx.Err() != nil {
 		return err
 	}

@@ -19,6 +19,9 @@ const (
 	streamWindow = 512 << 10
 	connWindow   = 1 << 20
 
+	// requestCopies is the memory for a byte of a large request: its parts, the joined message and the decoded one.
+	requestCopies = 3
+
 	maxHeaderBytes = 64 << 10
 	// maxStreams bounds a peer's other streams: pings and operators' requests.
 	maxStreams = 64
@@ -26,6 +29,7 @@ const (
 	defaultInFlight    = 1024
 	defaultMessage     = 64 << 20
 	defaultHeld        = 256 << 20
+	defaultMemory      = 4 << 30
 	defaultDialTimeout = time.Second
 	defaultKeepAlive   = 1500 * time.Millisecond
 
@@ -39,6 +43,8 @@ const (
 	redialTimeout = 200 * time.Millisecond
 	// busyRetry is the retry-after hint for a peer with too many calls in flight.
 	busyRetry = 20 * time.Millisecond
+	// memoryRetry is that for a request without memory. It reaches the client, which has to send all of it again.
+	memoryRetry = time.Second
 
 	// HTTP/2 pings detect dead idle connections, and on the server those of vanished clients.
 	idlePing       = 10 * time.Second

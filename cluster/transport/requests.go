@@ -108,13 +108,27 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_EXPIRED)
 	case len(s.calls) >= cfg.MaxInFlight || s.held+size > cfg.MaxHeld:
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_BUSY)
+	case !c.reserve(call.GetTenant(), size):
+		s.send(c.id, &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_BUSY, RetryAfterMicros: memoryRetry.Microseconds()})
 	case !s.server.enter():
+		c.memory.Release()
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_STOPPED)
 	default:
 		s.register(c, call, size)
 		return true, nil
 	}
 	return false, nil
+}
+
+// reserve takes the memory for a large request before its parts are read. It cannot wait, because the peer's other
+// calls are behind this one on the stream.
+func (c *incomingCall) reserve(tenant string, size int64) bool {
+	if size <= partBytes {
+		return true
+	}
+
+	c.memory = c.session.server.memory.Open(tenant)
+	return c.memory.TryGrow(requestCopies*size, requestCopies*size)
 }
 
 // register records an accepted call. The caller holds the lock.
@@ -173,6 +187,7 @@ func (s *session) remove(c *incomingCall) {
 	c.answered = true
 	delete(s.calls, c.id)
 	s.held -= c.held
+	c.memory.Release()
 	s.server.leave()
 }
 

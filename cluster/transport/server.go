@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
+	"granary.dev/granary/internal/fair"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -43,6 +44,7 @@ type ServerConfig struct {
 	MaxInFlight int   // calls of one peer that have no reply yet: 2048
 	MaxMessage  int   // bytes of a request or reply: 64 MiB
 	MaxHeld     int64 // bytes in memory per peer, of requests and of replies each: 256 MiB, at least MaxMessage
+	Memory      int64 // for the large requests of all peers together, which tenants share: 4 GiB
 }
 
 func (c ServerConfig) withDefaults() ServerConfig {
@@ -53,6 +55,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 	c.MaxInFlight = orElse(c.MaxInFlight, 2*defaultInFlight)
 	c.MaxMessage = orElse(c.MaxMessage, defaultMessage)
 	c.MaxHeld = max(orElse(c.MaxHeld, defaultHeld), int64(c.MaxMessage))
+	c.Memory = orElse(c.Memory, defaultMemory)
 	return c
 }
 
@@ -63,6 +66,7 @@ type Server struct {
 	listener net.Listener
 	grpc     *grpc.Server
 	buffers  *bufferPool
+	memory   *fair.Budget
 
 	inFlight atomic.Int64
 	stopping atomic.Bool
@@ -94,6 +98,7 @@ func newServer(listener net.Listener, cfg ServerConfig) *Server {
 		logger:   cfg.Logger,
 		listener: listener,
 		buffers:  new(bufferPool),
+		memory:   fair.NewBudget(cfg.Memory),
 		idle:     make(chan struct{}, 1),
 		sessions: map[*session]struct{}{},
 	}

@@ -17,6 +17,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"granary.dev/granary/internal/fair"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -44,7 +45,8 @@ type incomingCall struct {
 	session   *session
 	id        uint64
 	held      int64
-	call      *nodev1.Call // while its request is not complete
+	memory    *fair.Reservation // nil for a small request
+	call      *nodev1.Call      // while its request is not complete
 	coming    *assembly
 	cancelled bool // its caller canceled it
 	answered  bool

@@ -121,7 +121,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 		}
 	}
 	r.Body = &deadlineExtender{ctx, r.Body, f.cfg.Reading}
-	parts, err := inprocess.MultipartReader(r)
+	parts, err := inprocess.MultipartReader(r, maxPart)
 	if err != nil {
 		return nil, wrong("The request is not a valid multipart form: %v.", err)
 	}

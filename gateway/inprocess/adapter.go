@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/rpc"
 )
 
@@ -95,7 +96,7 @@ func serve(next http.Handler, protocol string, log *slog.Logger, id func([]strin
 		w.Header().Set(headerRequestID, c.id)
 		// Responses depend on the caller, and can change at any time.
 		w.Header().Set("Cache-Control", "no-store")
-		out := &writer{ResponseWriter: w, caller: c}
+		out := &writer{ResponseWriter: w, ctx: r.Context(), caller: c}
 		defer func() {
 			v := recover()
 			if v == nil {
@@ -214,8 +215,10 @@ func TakeWarnings(ctx context.Context) (warnings []string) {
 // writer adds the calls' rate limit headers and warnings to the response.
 type writer struct {
 	http.ResponseWriter
-	caller *caller
-	begun  bool
+	caller  *caller
+	ctx     context.Context
+	begun   bool
+	refused bool // the adapter's response is dropped
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -229,6 +232,13 @@ func (w *writer) WriteHeader(status int) {
 			}
 		}
 		w.caller.mu.Unlock()
+
+		// An adapter takes a body that it could not read for an invalid one, which no client would send again.
+		if refusal := admission.Refusal(w.ctx); refusal != nil && status != http.StatusUnauthorized {
+			w.refused = true
+			writeRefusal(w.ResponseWriter, refusal)
+			return
+		}
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
@@ -237,6 +247,9 @@ func (w *writer) WriteHeader(status int) {
 func (w *writer) Write(p []byte) (int, error) {
 	if !w.begun {
 		w.WriteHeader(http.StatusOK)
+	}
+	if w.refused {
+		return len(p), nil
 	}
 	return w.ResponseWriter.Write(p)
 }

@@ -7,11 +7,16 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/http"
+
+	"granary.dev/granary/gateway/admission"
 )
 
 // MultipartReader is r.MultipartReader, except that only the closing boundary ends the form with io.EOF. The standard
 // reader also does so if the body stops between two parts, and the missing part may be the access rule of the file.
-func MultipartReader(r *http.Request) (*multipart.Reader, error) {
+// window is how many bytes of the form the caller keeps in memory at a time.
+func MultipartReader(r *http.Request, window int64) (*multipart.Reader, error) {
+	admission.Expect(r.Context(), "", window)
+
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // r.MultipartReader reports an invalid one
 	checked := *r
 	checked.Body = &formBody{ReadCloser: r.Body, closing: []byte("--" + params["boundary"] + "--")}

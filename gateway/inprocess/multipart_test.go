@@ -20,7 +20,7 @@ func TestAFormEndsOnlyAtItsClosingBoundary_M7(t *testing.T) {
 		isComplete := func(body string) bool {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body))
 			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
-			parts, err := MultipartReader(r)
+			parts, err := MultipartReader(r, 1<<20)
 			for err == nil {
 				_, err = parts.NextPart()
 			}

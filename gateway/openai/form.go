@@ -33,7 +33,7 @@ type form struct {
 // receive reads a form with a file in the named field. Fields may come in any order: the Node.js client sends the file
 // first.
 func (s *server) receive(r *http.Request, field string) (*form, error) {
-	reader, err := inprocess.MultipartReader(r)
+	reader, err := inprocess.MultipartReader(r, 2*piece)
 	if err != nil {
 		return nil, wire.Invalid(
 			field,

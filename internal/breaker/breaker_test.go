@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"granary.dev/granary/internal/fair"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -344,3 +346,23 @@ type sqlError struct{}
 
 func (sqlError) Error() string    { return "the secret" }
 func (sqlError) SQLState() string { return "57P03" }
+
+func TestTenantsTakeTurnsAtTheConcurrencyLimit_B6(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Config{Settings: map[string]Settings{"llm": {AtOnce: 2, Wait: 10 * time.Second}}}).For("llm", "ask")
+		slow := func(context.Context) error {
+			time.Sleep(4 * time.Second)
+			return nil
+		}
+		for range 20 {
+			go func() { _ = b.Run(fair.WithTenant(t.Context(), "noisy"), slow) }()
+		}
+		synctest.Wait()
+
+		start := time.Now()
+		if err := b.Run(fair.WithTenant(t.Context(), "quiet"), work); err != nil || time.Since(start) != 4*time.Second {
+			t.Errorf("%v after %s, want the first free permit", err, time.Since(start))
+		}
+		time.Sleep(time.Minute)
+	})
+}

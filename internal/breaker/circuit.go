@@ -2,15 +2,14 @@ package breaker
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
 
-	"github.com/failsafe-go/failsafe-go/bulkhead"
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 
 	"granary.dev/granary/client/backoff"
+	"granary.dev/granary/internal/fair"
 )
 
 // Phase says whether a breaker allows calls.
@@ -57,7 +56,7 @@ type circuit struct {
 	set                *Set
 	service, operation string
 	settings           Settings
-	permits            bulkhead.Bulkhead[any] // nil: no concurrency limit
+	permits            *fair.Queue // nil: no concurrency limit
 
 	mu      sync.Mutex
 	policy  circuitbreaker.CircuitBreaker[any]
@@ -88,7 +87,7 @@ func newCircuit(s *Set, service, operation string, n Settings) *circuit {
 		uint(n.Successes),
 	).Build()
 	if n.AtOnce > 0 {
-		c.permits = bulkhead.New[any](uint(n.AtOnce))
+		c.permits = fair.New(fair.Config{Name: operation, Slots: n.AtOnce})
 	}
 	return c
 }
@@ -105,7 +104,7 @@ func (c *circuit) reject(reason string, retryAt time.Time) *Error {
 	return &Error{Service: c.current.Service, Operation: c.current.Operation, Reason: reason, RetryAt: retryAt}
 }
 
-// acquirePermit acquires a concurrency permit.
+// acquirePermit acquires a concurrency permit. Tenants take turns, see [fair.WithTenant].
 func (c *circuit) acquirePermit(ctx context.Context) (release func(), err error) {
 	if c.permits == nil {
 		return func() {}, nil
@@ -113,14 +112,27 @@ func (c *circuit) acquirePermit(ctx context.Context) (release func(), err error)
 	if err := c.rejectIfOpen(); err != nil {
 		return nil, err // do not wait for a permit only to be rejected
 	}
-	err = c.permits.AcquirePermitWithMaxWait(ctx, c.settings.Wait)
-	if errors.Is(err, bulkhead.ErrFull) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.current.RejectedFull++
-		return nil, c.reject(ReasonFull, time.Now())
+
+	turn, err := c.permits.Enter(ctx, fair.TenantOf(ctx))
+	if err != nil {
+		return nil, err
 	}
-	return c.permits.ReleasePermit, err
+
+	wait, cancel := context.WithTimeout(ctx, c.settings.Wait)
+	defer cancel()
+	if turn.TryAcquire() || turn.Acquire(wait) == nil {
+		return func() { turn.End() }, nil
+	}
+
+	turn.End()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.current.RejectedFull++
+	return nil, c.reject(ReasonFull, time.Now())
 }
 
 func (c *circuit) rejectIfOpen() error {

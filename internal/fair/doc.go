@@ -7,12 +7,14 @@
 //
 //	Enter ─▶ idle ──Acquire──▶ waiting ──▶ holding ──Release──▶ idle ─▶ End
 //
+// A [Budget] shares bytes instead of slots.
+//
 // The package imports only the standard library, so that the stores and the gateway can use it too. Its state is in
 // memory, it starts no goroutine and no timer, and its types are safe for concurrent use.
 //
 // Invariants:
 //   - A slot is never lost or duplicated, even if a wait is canceled while the slot is granted.
-//   - A tenant that is alone gets all of [Config.Slots].
+//   - A tenant that is alone gets all of [Config.Slots], unless [Config.MaxHolding] says otherwise.
 //   - A tenant that holds no slot gets any free one. So a waiter always has a release to wait for.
 //   - Only a tenant's own requests fill its queue.
 package fair

@@ -25,6 +25,10 @@ type Config struct {
 	Presence *Presence
 	// MaxTurns limits the turns of one tenant, whatever their state. 0 means no limit.
 	MaxTurns int
+	// MaxHolding, if not nil, returns how many of Slots a tenant may hold, at least one.
+	MaxHolding func(tenant string) int
+	// ByArrival serves waiters in their order, whatever their tenants have used. It suits a queue that shows positions.
+	ByArrival bool
 }
 
 // ForCores returns the configuration of a queue for computation.
@@ -50,6 +54,7 @@ type Queue struct {
 	backlogged []*share      // those with waiters, in order of arrival
 	clock      time.Duration // virtual time of the last grant
 	pruneAt    int           // the number of shares at which idle ones are dropped
+	arrivals   int64         // numbers the waits
 	stats      Stats
 }
 
@@ -152,6 +157,8 @@ func (q *Queue) mayTakeSlot(s *share) bool {
 	switch {
 	case s.holding == 0:
 		return free+q.cfg.Reserved > 0
+	case q.cfg.MaxHolding != nil && s.holding >= q.cfg.MaxHolding(s.tenant):
+		return false
 	case free == 1:
 		return !q.cfg.Presence.HasNeighbor(s.tenant)
 	}
@@ -198,7 +205,9 @@ func (q *Queue) enqueue(t *Turn) {
 	}
 	s.waiters = slices.Insert(s.waiters, at, t)
 	q.stats.Waiting++
+	q.arrivals++
 
+	t.arrival = q.arrivals
 	t.state = waiting
 	t.since = time.Now()
 	t.dequeued = make(chan struct{})
@@ -241,11 +250,29 @@ func (q *Queue) release(t *Turn) {
 // leastServed returns the waiting tenant that gets the next slot, or nil if none may take one.
 func (q *Queue) leastServed() (least *share) {
 	for _, s := range q.backlogged {
-		if (least == nil || s.virtualTime() < least.virtualTime()) && q.mayTakeSlot(s) {
+		if (least == nil || q.precedes(s, least)) && q.mayTakeSlot(s) {
 			least = s
 		}
 	}
 	return least
+}
+
+func (q *Queue) precedes(a, b *share) bool {
+	if q.cfg.ByArrival {
+		return a.waiters[0].arrival < b.waiters[0].arrival
+	}
+	return a.virtualTime() < b.virtualTime()
+}
+
+// Waiting returns how many turns of a tenant wait for a slot.
+func (q *Queue) Waiting(tenant string) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if s := q.shares[tenant]; s != nil {
+		return len(s.waiters)
+	}
+	return 0
 }
 
 // Stats are the gauges and counters of a queue.

@@ -26,6 +26,7 @@ type Turn struct {
 	state    turnState
 	since    time.Time     // when it began to wait or to hold
 	dequeued chan struct{} // closed when the wait ends
+	arrival  int64         // the number of its wait
 	hasBegun bool
 	used     time.Duration
 }
@@ -76,15 +77,10 @@ func (t *Turn) Acquire(ctx context.Context) error {
 		return err
 	}
 
-	q := t.queue
-	q.mu.Lock()
-	if t.state != idle || q.tryGrant(t) {
-		q.mu.Unlock()
+	dequeued := t.Join()
+	if dequeued == nil {
 		return nil
 	}
-	q.enqueue(t)
-	dequeued := t.dequeued
-	q.mu.Unlock()
 
 	select {
 	case <-dequeued:
@@ -93,6 +89,39 @@ func (t *Turn) Acquire(ctx context.Context) error {
 		t.Release() // the slot may have been granted meanwhile
 		return ctx.Err()
 	}
+}
+
+// Join begins the wait for a slot, and returns a channel that is closed when it ends. It returns nil if there is
+// nothing to wait for.
+func (t *Turn) Join() <-chan struct{} {
+	q := t.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if t.state != idle || q.tryGrant(t) {
+		return nil
+	}
+	q.enqueue(t)
+	return t.dequeued
+}
+
+// Position returns the turn's place among the waiters in order of arrival, from 1. It is 0 if the turn does not wait.
+func (t *Turn) Position() (position int) {
+	t.queue.mu.Lock()
+	defer t.queue.mu.Unlock()
+
+	if t.state != waiting {
+		return 0
+	}
+
+	for _, s := range t.queue.backlogged {
+		for _, other := range s.waiters {
+			if other.arrival <= t.arrival {
+				position++
+			}
+		}
+	}
+	return position
 }
 
 // Release gives up the turn's slot or its wait, and reports whether it held a slot.

@@ -81,6 +81,13 @@ func (d Demand) FitContainer(log *slog.Logger) Parsers {
 // the garbage collector.
 func DefaultForIndexes() int64 { return max(available()/3, MinForIndexes) }
 
+// ForRequests returns the memory for the bodies of clients' requests. It overlaps the garbage collector's third, because
+// most of it is garbage within moments.
+func ForRequests() int64 { return available() / 4 }
+
+// ForPeers returns the memory for the calls of other nodes.
+func ForPeers() int64 { return available() / 6 }
+
 // available returns the memory of the server process: the lower of Go's memory limit and the machine's.
 func available() int64 {
 	limit := debug.SetMemoryLimit(-1)

@@ -271,6 +271,26 @@ func (r *Registry) Gateway(inFlight, connections func() int64) error {
 		}, func() float64 { return float64(connections()) }))
 }
 
+// RequestMemory registers the memory that requests have reserved on a gateway, and its queue.
+func (r *Registry) RequestMemory(usage func() (bytes int64, waiting int)) error {
+	reserved := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "granary_http_memory_reserved_bytes",
+		Help: "Memory that requests have reserved for their bodies and streams.",
+	}, func() float64 {
+		bytes, _ := usage()
+		return float64(bytes)
+	})
+
+	queued := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "granary_http_memory_waiting",
+		Help: "Requests that wait for memory.",
+	}, func() float64 {
+		_, waiting := usage()
+		return float64(waiting)
+	})
+	return r.register(reserved, queued)
+}
+
 // Disk registers whether the embedded store's disk is full. full is nil if the store is remote.
 func (r *Registry) Disk(full func() bool) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -75,6 +75,7 @@ func fullRegistry(t *testing.T) *Registry {
 			true,
 		),
 		r.Tokens(noTokens{}),
+		r.RequestMemory(func() (int64, int) { return 5, 6 }),
 		r.Gateway(func() int64 { return 3 }, func() int64 { return 4 }),
 		r.Breakers(func() []breaker.State {
 			return []breaker.State{

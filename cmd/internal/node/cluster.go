@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -41,21 +42,22 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 	}
 	k := &n.cfg.Cluster
 	out := &cluster.Shared{
-		Store:       n.database,
-		Errors:      grain.ErrorCodec{},
-		Listen:      k.Actors,
-		Zone:        k.Zone,
-		Version:     cmp.Or(n.cfg.Doubles.Version, version()),
-		Format:      kb.FormatNewest,
-		Routes:      !n.cfg.hasRole(clusterops.RoleHost),
-		Timing:      n.cfg.timing(),
-		Changed:     waker.Kick,
-		Describe:    func(d *nodev1.NodeDescription) { n.clusterOps.DescribeSelf(d) },
-		TenantKind:  grain.KindTenant,
-		Gossip:      cluster.GossipConfig{Bind: k.Gossip},
-		Clock:       n.cfg.Doubles.Clock,
-		PeerTimeout: n.cfg.Doubles.PeerTimeout,
-		Table:       n.cfg.Doubles.Table,
+		Store:         n.database,
+		Errors:        grain.ErrorCodec{},
+		Listen:        k.Actors,
+		RequestMemory: memory.ForPeers(),
+		Zone:          k.Zone,
+		Version:       cmp.Or(n.cfg.Doubles.Version, version()),
+		Format:        kb.FormatNewest,
+		Routes:        !n.cfg.hasRole(clusterops.RoleHost),
+		Timing:        n.cfg.timing(),
+		Changed:       waker.Kick,
+		Describe:      func(d *nodev1.NodeDescription) { n.clusterOps.DescribeSelf(d) },
+		TenantKind:    grain.KindTenant,
+		Gossip:        cluster.GossipConfig{Bind: k.Gossip},
+		Clock:         n.cfg.Doubles.Clock,
+		PeerTimeout:   n.cfg.Doubles.PeerTimeout,
+		Table:         n.cfg.Doubles.Table,
 	}
 	out.Usage = n.grainUsage
 	out.MemoryLimit = n.grains.Stats().Indexes.Limit

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/rpc"
@@ -30,6 +31,9 @@ func (n *Node) startGateway(ctx context.Context) error {
 	}
 
 	if err := n.metrics.Gateway(n.gateway.InFlight, n.gateway.Connections); err != nil {
+		return err
+	}
+	if err := n.metrics.RequestMemory(n.gateway.RequestMemory); err != nil {
 		return err
 	}
 	if n.cfg.Doubles.OnServe != nil {
@@ -89,6 +93,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			AllowedOrigins:    n.cfg.AllowedOrigins,
 			AllowLocalOrigins: n.cfg.Dev,
 			TrustedProxies:    n.cfg.proxies,
+			RequestMemory:     memory.ForRequests(),
 			Pages:             n.startConsole(),
 		},
 		Status: gateway.Status{

@@ -4,10 +4,12 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/answering"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/fair"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -68,6 +70,8 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 			return err
 		}
 		defer done()
+
+		ctx = fair.WithTenant(ctx, caller.FromContext(ctx).Principal.Tenant) // for the queue of the server's LLM
 		return s.answer(ctx, llm, req, assistants, run, send)
 	}
 	if req.GetBackground() {

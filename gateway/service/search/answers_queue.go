@@ -2,12 +2,12 @@ package search
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/fair"
 )
 
 const (
@@ -19,6 +19,11 @@ const (
 	silentWait   = 30 * time.Second
 	// queueHeartbeat repeats the position, because proxies close idle connections.
 	queueHeartbeat = 15 * time.Second
+	// positionInterval is how often a question looks whether it has moved up.
+	positionInterval = 250 * time.Millisecond
+
+	// answerBytes estimates the memory of an answer: its hits, its prompt and the request to the LLM.
+	answerBytes = 512 << 10
 )
 
 // answerQueue limits the concurrent answers of each tenant, and admits waiting questions in their order. One end user
@@ -27,14 +32,7 @@ type answerQueue struct {
 	slots int // per tenant; 0: no limit
 
 	mu      sync.Mutex
-	tenants map[string][]*ticket // running and waiting, in order of arrival
-}
-
-// A ticket is one question's place in the queue.
-type ticket struct {
-	user     string   // "" unless an end user asks
-	position int      // among those that wait, from 1; 0 once it runs
-	moved    chan int // holds the latest position that its owner has not seen
+	tenants map[string]*fair.Queue // each is shared by end users, and by all other callers as ""
 }
 
 // acquire waits for a slot, which is held until release is called. report may be nil.
@@ -46,34 +44,43 @@ func (q *answerQueue) acquire(
 	if q.slots <= 0 {
 		return func() {}, nil
 	}
-	t := &ticket{user: user, position: -1, moved: make(chan int, 1)}
-	if !q.join(tenant, t) {
-		return nil, q.busyError("the queue is full")
+
+	turn, granted, err := q.join(ctx, tenant, user)
+	if err != nil {
+		return nil, err
 	}
-	release = func() { q.leave(tenant, t) }
-	if err := q.await(ctx, t, report); err != nil {
+
+	release = func() { q.leave(tenant, turn) }
+	if err := q.await(turn, granted, report); err != nil {
 		release()
 		return nil, err
 	}
 	return release, nil
 }
 
-func (q *answerQueue) await(ctx context.Context, t *ticket, report func(int) error) error {
+func (q *answerQueue) await(turn *fair.Turn, granted <-chan struct{}, report func(int) error) error {
 	limit := reportedWait
 	if report == nil {
 		limit, report = silentWait, func(int) error { return nil }
 	}
-	for position, timeout := <-t.moved, time.After(limit); position > 0; {
-		if err := report(position); err != nil {
-			return err
+
+	timeout := time.After(limit)
+	reported, reportedAt := 0, time.Now()
+	for position := turn.Position(); position > 0; position = turn.Position() {
+		if position != reported || time.Since(reportedAt) >= queueHeartbeat {
+			if err := report(position); err != nil {
+				return err
+			}
+			reported, reportedAt = position, time.Now()
 		}
+
 		select {
-		case position = <-t.moved:
-		case <-time.After(queueHeartbeat):
+		case <-granted:
+		case <-time.After(positionInterval):
 		case <-timeout:
 			return q.busyError("the question has waited for " + limit.String())
-		case <-ctx.Done():
-			return ctx.Err()
+		case <-turn.Done():
+			return turn.Err()
 		}
 	}
 	return nil
@@ -85,64 +92,44 @@ func (q *answerQueue) busyError(why string) error {
 		With("limit", strconv.Itoa(q.slots)).After(time.Second)
 }
 
-// join adds a ticket, unless too many wait.
-func (q *answerQueue) join(tenant string, t *ticket) bool {
+// join adds a question, unless too many wait. The channel is that of [fair.Turn.Join].
+func (q *answerQueue) join(ctx context.Context, tenant, user string) (*fair.Turn, <-chan struct{}, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tickets := q.tenants[tenant]
-	if all, own := countTickets(tickets, t.user, false); all >= maxWaiting || own >= maxWaitingPerUser {
-		return false
+
+	queue := q.tenants[tenant]
+	if queue == nil {
+		queue = fair.New(fair.Config{Name: "answers", Slots: q.slots, MaxHolding: q.slotsOf, ByArrival: true})
+		if q.tenants == nil {
+			q.tenants = make(map[string]*fair.Queue)
+		}
+		q.tenants[tenant] = queue
 	}
-	q.advance(tenant, append(tickets, t))
-	return true
+
+	if queue.Stats().Waiting >= maxWaiting || user != "" && queue.Waiting(user) >= maxWaitingPerUser {
+		return nil, nil, q.busyError("the queue is full")
+	}
+
+	turn, err := queue.Enter(ctx, user)
+	if err != nil {
+		return nil, nil, err
+	}
+	return turn, turn.Join(), nil
 }
 
-func (q *answerQueue) leave(tenant string, t *ticket) {
+func (q *answerQueue) slotsOf(user string) int {
+	if user == "" {
+		return q.slots
+	}
+	return (q.slots + 1) / 2
+}
+
+func (q *answerQueue) leave(tenant string, turn *fair.Turn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.advance(tenant, slices.DeleteFunc(q.tenants[tenant], func(other *ticket) bool { return other == t }))
-}
 
-// advance stores a tenant's tickets, starts those that fit, and renumbers the others. The caller holds mu.
-func (q *answerQueue) advance(tenant string, tickets []*ticket) {
-	if q.tenants == nil {
-		q.tenants = make(map[string][]*ticket)
-	}
-	if q.tenants[tenant] = tickets; len(tickets) == 0 {
+	turn.End()
+	if queue := q.tenants[tenant]; queue != nil && queue.Stats().Holding == 0 {
 		delete(q.tenants, tenant)
 	}
-	waiting := 0
-	for _, t := range tickets {
-		if all, own := countTickets(tickets, t.user, true); t.position == 0 || all < q.slots && own < (q.slots+1)/2 {
-			t.moveTo(0)
-		} else {
-			waiting++
-			t.moveTo(waiting)
-		}
-	}
-}
-
-// countTickets counts the running or the waiting tickets, and those among them of one end user.
-func countTickets(tickets []*ticket, user string, running bool) (all, own int) {
-	for _, t := range tickets {
-		if (t.position == 0) == running {
-			all++
-			if user != "" && t.user == user {
-				own++
-			}
-		}
-	}
-	return all, own
-}
-
-func (t *ticket) moveTo(position int) {
-	if t.position == position {
-		return
-	}
-	select {
-	case <-t.moved:
-	default:
-	}
-	t.position = position
-	t.moved <- position
 }

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +13,7 @@ import (
 
 func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, positions := &answerQueue{slots: 2}, make([]int, 5+maxWaitingPerUser)
+		q, positions := &answerQueue{slots: 2}, make([]atomic.Int32, 5+maxWaitingPerUser)
 		var leave []context.CancelFunc
 		ask := func(user string) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -23,20 +24,27 @@ func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 					ctx,
 					"acme",
 					user,
-					func(p int) error { *position = p; return nil },
+					func(p int) error { position.Store(int32(p)); return nil },
 				); err == nil {
-					*position = 0
+					position.Store(0)
 					<-ctx.Done()
 					release()
 				}
-				*position = -1
+				position.Store(-1)
 			}()
 			synctest.Wait()
 		}
 		expect := func(want string) {
 			t.Helper()
-			if synctest.Wait(); fmt.Sprint(positions[:5]) != want {
-				t.Fatalf("positions %v, want %s", positions, want)
+			time.Sleep(positionInterval)
+			synctest.Wait()
+
+			var got [5]int32
+			for i := range got {
+				got[i] = positions[i].Load()
+			}
+			if fmt.Sprint(got) != want {
+				t.Fatalf("positions %v, want %s", got, want)
 			}
 		}
 		for _, user := range []string{"ada", "ada", "bob", "eve", ""} {

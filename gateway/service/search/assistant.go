@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
@@ -63,8 +64,21 @@ func (s answers) admit(
 		report = func(position int) error { return send(&v1.AskResponse{QueuePosition: int32(position)}) }
 	}
 	c := caller.FromContext(ctx)
-	if release, err = s.answerQueue.acquire(ctx, c.Principal.Tenant, c.EndUser(), report); err != nil {
+	leave, err := s.answerQueue.acquire(ctx, c.Principal.Tenant, c.EndUser(), report)
+	if err != nil {
 		return nil, err
+	}
+
+	// With an account of their own, answers do not wait behind their tenant's exports.
+	free, err := admission.Reserve(ctx, c.Principal.Tenant+"/answers", answerBytes)
+	if err != nil {
+		leave()
+		return nil, err
+	}
+
+	release = func() {
+		free()
+		leave()
 	}
 	if err := s.Auth.ChargeAnswer(ctx); err != nil {
 		release()

@@ -1,0 +1,168 @@
+// Package admission bounds the memory of the requests in flight on a gateway. A request reserves memory before its
+// body is read, waits in a fair queue if there is none, and is refused with BUSY if that takes too long.
+//
+// Invariants:
+//   - Every route passes [Controller.Handler], so no handler can read a large body without a reservation.
+//   - A small request, such as a search, never waits.
+//   - A slow sender holds memory only in proportion to what it has sent.
+//   - A request is refused before its handler has its complete input, so it can always be repeated.
+package admission
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"granary.dev/granary/client/backoff"
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/fair"
+)
+
+const (
+	// maxBodyWait leaves a call most of its default deadline.
+	maxBodyWait = 10 * time.Second
+	// maxStreamWait is longer, because clients do not repeat every stream. Proxies commonly give up after a minute.
+	maxStreamWait = 50 * time.Second
+	retryAfter    = 2 * time.Second
+
+	// waitingBytes bounds what waiting requests take: waiterBytes each, or the body that HTTP/2 receives ahead.
+	waitingBytes = 96 << 20
+	waiterBytes  = 128 << 10
+
+	// StreamWindow is HTTP/2's flow control window for one request.
+	StreamWindow = 1 << 20
+	// ConnectionWindow is that for a connection. If the unread bodies of waiting requests could fill it, they would
+	// stall the requests that they wait for.
+	ConnectionWindow = waitingBytes + 4*StreamWindow
+)
+
+// Controller has the budgets of a gateway. It is safe for concurrent use.
+type Controller struct {
+	// A request may hold one budget while it waits for another, and streams last for hours, so they are separate.
+	bodies    *fair.Budget
+	anonymous *fair.Budget // bodies without a valid credential
+	streams   *fair.Budget
+	waiting   *fair.Budget
+
+	identify func(*http.Request) string
+}
+
+// New returns a controller that gives bodies the given bytes, and streams half as many. identify returns the account
+// of a request whose body is read before [Expect], or "" if it has no valid credential.
+func New(bytes int64, identify func(*http.Request) string) *Controller {
+	return &Controller{
+		bodies:    fair.NewBudget(bytes),
+		anonymous: fair.NewBudget(bytes / 8),
+		streams:   fair.NewBudget(bytes / 2),
+		waiting:   fair.NewBudget(waitingBytes),
+		identify:  identify,
+	}
+}
+
+// Usage returns the bytes that are reserved, and the number of requests that wait for more.
+func (c *Controller) Usage() (bytes int64, waiting int) {
+	for _, budget := range []*fair.Budget{c.bodies, c.anonymous, c.streams} {
+		b, w := budget.Usage()
+		bytes += b
+		waiting += w
+	}
+	return bytes, waiting
+}
+
+type bodyKey struct{}
+
+// Handler meters the bodies of requests. Their memory stays reserved until next returns.
+func (c *Controller) Handler(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b := newBody(c, r)
+		defer b.end()
+
+		r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, b))
+		r.Body = b
+		next.ServeHTTP(w, r)
+	})
+}
+
+// Expect names the account of a request, and how many bytes of its body the handler keeps at a time. It must precede
+// the first read. With an empty account, the controller identifies the caller.
+func Expect(ctx context.Context, account string, window int64) {
+	if b, ok := ctx.Value(bodyKey{}).(*body); ok {
+		b.ctx, b.account, b.window = ctx, account, window
+	}
+}
+
+// Refusal returns the error with which a request's body was refused, or nil. Handlers see only a read that failed.
+func Refusal(ctx context.Context) *apierror.Error {
+	if b, ok := ctx.Value(bodyKey{}).(*body); ok {
+		return b.refusal.Load()
+	}
+	return nil
+}
+
+// Reserve waits for the working memory of a stream, such as an export or an answer.
+func Reserve(ctx context.Context, account string, bytes int64) (release func(), err error) {
+	b, ok := ctx.Value(bodyKey{}).(*body)
+	if !ok {
+		return func() {}, nil
+	}
+
+	held := b.controller.streams.Open(account)
+	if held.TryGrow(bytes, bytes) {
+		return held.Release, nil
+	}
+
+	grow := func(ctx context.Context) error { return held.Grow(ctx, bytes, bytes) }
+	if err := b.controller.await(ctx, account, b.request, maxStreamWait, grow); err != nil {
+		return nil, err
+	}
+	return held.Release, nil
+}
+
+// await runs grow for a limited time, unless too many requests wait already. Its error is BUSY, or that of ctx.
+func (c *Controller) await(
+	ctx context.Context,
+	account string,
+	r *http.Request,
+	limit time.Duration,
+	grow func(context.Context) error,
+) error {
+	size := int64(waiterBytes)
+	if r.ProtoMajor > 1 {
+		size = max(size, lengthUpTo(r, StreamWindow))
+	}
+
+	place := c.waiting.Open(account)
+	defer place.Release()
+	if !place.TryGrow(size, size) {
+		return busyError()
+	}
+
+	// Clients retry a refusal, but not a deadline that has passed.
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	wait, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	switch {
+	case grow(wait) == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	return busyError()
+}
+
+func busyError() *apierror.Error {
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy,
+		"The server has no memory free for this request. Retry after the stated delay, or send fewer at once.").
+		With("queue", "memory").After(backoff.EqualJitter(retryAfter))
+}
+
+// lengthUpTo returns the length of a body, or limit if it is larger or unknown.
+func lengthUpTo(r *http.Request, limit int64) int64 {
+	if r.ContentLength < 0 {
+		return limit
+	}
+	return min(r.ContentLength, limit)
+}
