@@ -74,7 +74,8 @@ func TestEveryRouteRefusesABodyWithoutMemory_B6(t *testing.T) {
 			first.Go(func() { env.wantUploaded("acme") })
 			synctest.Wait()
 
-			res, body := env.do("POST", c.path, c.body, append(c.headers, "Authorization", "Bearer "+env.token("admin"))...)
+			headers := append([]string{"Authorization", "Bearer " + env.token("admin")}, c.headers...)
+			res, body := env.do("POST", c.path, c.body, headers...)
 			if res.StatusCode != http.StatusTooManyRequests || res.Header.Get("Retry-After") == "" {
 				t.Errorf("%s: %d %v %.200s", name, res.StatusCode, res.Header, body)
 			}

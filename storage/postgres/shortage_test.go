@@ -103,7 +103,8 @@ func TestOnlySessionPoolersAreAccepted_E5(t *testing.T) {
 
 func TestOptionsBecomeSettings(t *testing.T) {
 	got := parseOptions(`-c a=1  -cb=x\ -c\ y=\\ --work-mem=2MB -c c=`)
-	if want := []sessionSetting{{"a", "1"}, {"b", `x -c y=\`}, {"work_mem", "2MB"}, {"c", ""}}; !slices.Equal(got, want) {
+	want := []sessionSetting{{"a", "1"}, {"b", `x -c y=\`}, {"work_mem", "2MB"}, {"c", ""}}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

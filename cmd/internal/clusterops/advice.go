@@ -130,7 +130,8 @@ func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 				each,
 				maxConnections,
 			),
-			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or leave store_connections unset, so that the nodes divide the connections.",
+			Message: "PostgreSQL will refuse connections under load. Raise max_connections, " +
+				"or leave store_connections unset, so that the nodes divide the connections.",
 			Command: fmt.Sprintf("ALTER SYSTEM SET max_connections = %d;", (nodes+1)*each),
 		},
 	}

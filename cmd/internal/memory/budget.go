@@ -81,8 +81,8 @@ func (d Demand) FitContainer(log *slog.Logger) Parsers {
 // the garbage collector.
 func DefaultForIndexes() int64 { return max(available()/3, MinForIndexes) }
 
-// ForRequests returns the memory for the bodies of clients' requests. It overlaps the garbage collector's third, because
-// most of it is garbage within moments.
+// ForRequests returns the memory for the bodies of clients' requests. It overlaps the garbage collector's third,
+// because most of it is garbage within moments.
 func ForRequests() int64 { return available() / 4 }
 
 // ForPeers returns the memory for the calls of other nodes.

@@ -11,7 +11,8 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 	for values, c := range map[string]struct{ has, lacks []string }{
 		"": {[]string{`cidr: "::/0", except: ["fc00::/7","fe80::/10"]`}, []string{warning}},
 		"{autoscaler: {enabled: true, caSecret: ca, gateways: 3-50, hosts: 3-100}, tls: {secretName: api}}": {
-			[]string{"--server=https://granary:80", "--ca-file=/etc/granary/ca/ca.crt", "secretName: ca,"}, []string{warning}},
+			[]string{"--server=https://granary:80", "--ca-file=/etc/granary/ca/ca.crt", "secretName: ca,"},
+			[]string{warning}},
 		"{autoscaler: {enabled: true, gateways: 3-50, hosts: 3-100}, config: {store_connections: 20}}": {
 			[]string{"3020 " + warning}, nil},
 		"workers: {enabled: true}": {[]string{`max_connections: "1200"`}, []string{warning}},
