@@ -25,7 +25,7 @@ func loadArticles(o options) (samples []sample, err error) {
 	for _, id := range slices.Sorted(maps.Keys(labels)) {
 		samples = append(
 			samples,
-			sample{filepath.Join(folder, "html", id+".html.gz"), func(p *pipeline.Parsed, s *scores) {
+			sample{path: filepath.Join(folder, "html", id+".html.gz"), score: func(p *pipeline.Parsed, s *scores) {
 				s.compare("main text", shingles(p.Text), shingles(labels[id].ArticleBody))
 			}},
 		)

@@ -1,5 +1,6 @@
-// Command parsing measures how well files are parsed: the reading order, tables, headings and figures of PDFs, and
-// the main text of web pages. It runs the parser in process on public data sets, and prints a Markdown table.
+// Command parsing measures how well files are parsed: the reading order, tables, headings, figures and labeled values
+// of PDFs, and the main text of web pages. It runs the parser in process on public data sets, and prints a Markdown
+// table.
 //
 //	go run ./cmd/dev/parsing FOLDER
 //
@@ -45,7 +46,7 @@ func main() {
 func parseFlags() (o options) {
 	flag.StringVar(&o.cache, "cache", "build/parsing", "folder for prepared files and the results of OCR")
 	flag.StringVar(&o.results, "results", "", "folder to write each file's text, blocks and failed checks to")
-	flag.StringVar(&o.half, "half", "", "use every other file of each set: tune or report (default both)")
+	flag.StringVar(&o.half, "half", "", "use one half of each set: tune or report (default both)")
 	flag.BoolVar(&o.ocr, "ocr", true, "run tesseract on the scans among the multi-column pages")
 	flag.Func("files", "use only the files whose SET/NAME matches this expression", func(pattern string) (err error) {
 		o.files, err = regexp.Compile(pattern)
@@ -69,6 +70,7 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		{name: "order", load: loadOrderTests, hasScans: true},
 		{name: "tables", load: loadTables},
 		{name: "papers", load: loadPapers},
+		{name: "business", load: loadBusiness},
 		{name: "articles", load: loadArticles},
 	})
 }

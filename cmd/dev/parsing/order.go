@@ -37,7 +37,7 @@ func loadOrderTests(o options) (samples []sample, err error) {
 
 	paths, err := findFiles(folder, ".pdf")
 	for _, path := range paths {
-		samples = append(samples, sample{path, func(p *pipeline.Parsed, s *scores) {
+		samples = append(samples, sample{path: path, score: func(p *pipeline.Parsed, s *scores) {
 			text := normalize(p.Text)
 			for _, t := range tests[filepath.Base(path)] {
 				failure := t.run(text)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,6 +27,7 @@ type set struct {
 // sample is a file, and the comparison of its parsed form with its labels.
 type sample struct {
 	path  string
+	half  string // if it is empty, the files of the set alternate
 	score func(*pipeline.Parsed, *scores)
 }
 
@@ -119,7 +121,8 @@ func (s *suite) run(ctx context.Context, out io.Writer, sets []set) error {
 
 func (s *suite) selectSamples(set set, all []sample) (selected []sample) {
 	for i, sample := range all {
-		inHalf := s.half == "" || (s.half == "tune") == (i%2 == 0)
+		half := cmp.Or(sample.half, []string{"tune", "report"}[i%2])
+		inHalf := s.half == "" || s.half == half
 		if inHalf && (s.files == nil || s.files.MatchString(set.name+"/"+filepath.Base(sample.path))) {
 			selected = append(selected, sample)
 		}

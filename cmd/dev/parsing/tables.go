@@ -36,7 +36,7 @@ func loadTables(o options) (samples []sample, err error) {
 		if _, err := os.Stat(pdf); err != nil {
 			continue // a second reading of another file's tables
 		}
-		samples = append(samples, sample{pdf, func(p *pipeline.Parsed, s *scores) {
+		samples = append(samples, sample{path: pdf, score: func(p *pipeline.Parsed, s *scores) {
 			want, err := labeledNeighbors(path)
 			if err != nil {
 				s.check("labels that cannot be read", false, err.Error())
