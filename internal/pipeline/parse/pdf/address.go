@@ -39,7 +39,9 @@ var (
 		`^(?i)(from|to|(bill|ship|sold|deliver|invoice|remit)(ed|ped)?[ -](to|from)|\pL* ?(address|adresse|anschrift)|` +
 			`supplier|vendor|seller|buyer|customer|shipper|consignee|sender|recipient):?$`,
 	)
-	labeledValue = regexp.MustCompile(`\pL: \S`)
+	startsWithPrice = regexp.MustCompile(`^\p{Sc} ?\d`)
+	totalLine       = regexp.MustCompile(`^(?i:sub)?[Tt]otal($|:| \p{Ll})`)
+	labeledValue    = regexp.MustCompile(`\pL: \S`)
 )
 
 // column lists the indexes of a column's fragments, from top to bottom.
@@ -75,8 +77,11 @@ func (lines textLines) isAddress() bool {
 		minLines   = 3 // name, street and town
 		maxStreets = 2 // a building or a box may have a line of its own
 	)
-	if len(lines) < minLines || lines.count(hasLetter) < len(lines)-1 {
+	if len(lines) < minLines || len(lines) > maxAddressLines+minLines || lines.count(hasLetter) < len(lines)-1 {
 		return false
+	}
+	if lines.count(totalLine.MatchString) > 0 {
+		return false // the items of a bill, in which a year and a name look like a postal code and a town
 	}
 	if lines.count(postalLine.MatchString) == 1 && lines[:minLines-1].count(postalLine.MatchString) == 0 {
 		return true
@@ -115,7 +120,8 @@ func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool)
 
 	// An address beside its labels, or beside amounts, is part of a table.
 	besideLabels := !isAddress[0] && !columns[0].texts(fragments).mostly(labeledValue.MatchString)
-	besideAmounts := !columns[1].texts(fragments).mostly(hasLetter)
+	second := columns[1].texts(fragments)
+	besideAmounts := !second.mostly(hasLetter) || second.count(startsWithPrice.MatchString) > 1
 	if !slices.Contains(isAddress, true) || besideLabels || besideAmounts {
 		return nil
 	}

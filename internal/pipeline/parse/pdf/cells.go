@@ -128,6 +128,32 @@ func (l pdfLine) allCells() []pdfCell {
 	return []pdfCell{{text: l.text, left: l.left, right: l.right, words: l.words}}
 }
 
+// allWords returns the words of a line, as far as their positions are known.
+func (l pdfLine) allWords() (words []pdfCell) {
+	for _, c := range l.allCells() {
+		words = append(words, c.allWords()...)
+	}
+	return words
+}
+
+// insertWord adds a word to the cell of a neighboring word.
+func (l *pdfLine) insertWord(word, neighbor pdfCell) {
+	cells, nearest := l.allCells(), 0
+	for i, c := range cells {
+		if gapBetween(c, neighbor) < gapBetween(cells[nearest], neighbor) {
+			nearest = i
+		}
+	}
+
+	words := cells[nearest].allWords()
+	at := slices.IndexFunc(words, func(w pdfCell) bool { return w.left > word.left })
+	if at < 0 {
+		at = len(words)
+	}
+	cells[nearest] = mergeCells(slices.Concat(words[:at], []pdfCell{word}, words[at:]))
+	l.setCells(cells)
+}
+
 func startsLower(s string) bool { return strings.IndexFunc(s, unicode.IsLower) == 0 }
 
 // setWords replaces the content of a line with words, grouped into cells. Wide gaps, dot leaders, clips and the

@@ -8,9 +8,10 @@
 //  2. Characters become words and lines (page.go, spacing.go, bidi.go). Wide gaps split a line into cells
 //     (cells.go). Watermarks and stamps are set aside (stamps.go).
 //  3. OCR supplies missing or poor text (textlayer.go, scanlayer.go), and the values of form fields are inserted
-//     (forms.go).
+//     (forms.go). So are the ticks and typed values of a printed form (checkboxes.go, blanks.go).
 //  4. Line numbers and stretched spaces are removed (linenumbers.go, justified.go). Aligned cells become tables
-//     (table.go, package tables), and lines are put into reading order (readingorder.go, columns.go).
+//     (table.go, turnednames.go, package tables), values join their labels (fields.go), and lines are put into
+//     reading order (readingorder.go, columns.go).
 //
 // The remaining steps need all pages, and start in layout.go:
 //

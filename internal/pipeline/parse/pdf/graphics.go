@@ -42,10 +42,11 @@ const (
 )
 
 type pageShape struct {
-	box      pdfBox
-	kind     shapeKind
-	repeated bool   // other pages have such a shape in the same place
-	checksum uint32 // of a picture's data; 0 if it is unknown
+	box       pdfBox
+	kind      shapeKind
+	isSlanted bool   // a shapeCurve that has only straight edges, like a tick
+	repeated  bool   // other pages have such a shape in the same place
+	checksum  uint32 // of a picture's data; 0 if it is unknown
 }
 
 // pageGraphics is what figures are found in, once all pages have been read. Its boxes have the coordinates of the
@@ -107,7 +108,7 @@ func (o *pathOutline) add(segment, end pdfBox, startsSubpath bool) {
 func (p *pdfPage) addPath(box pdfBox, outline pathOutline) {
 	switch {
 	case outline.isCurved:
-		p.shapes = append(p.shapes, pageShape{box: box, kind: shapeCurve})
+		p.shapes = append(p.shapes, pageShape{box: box, kind: shapeCurve, isSlanted: outline.parts != nil})
 	case len(outline.parts) == 0:
 		p.shapes = append(p.shapes, pageShape{box: box, kind: shapeBox})
 	default:

@@ -79,3 +79,34 @@ func isLabelOf(label, value *pdfLine, size float32) bool {
 	isNear := !inOneCell && gap < minFieldGap*size
 	return isNear || strings.HasSuffix(label.text, ":") || amount.MatchString(value.text)
 }
+
+var (
+	// price matches an amount with a currency, or one that ends a labeled line.
+	price = regexp.MustCompile(
+		`\p{Sc} ?\d|\d ?\p{Sc}|\d[.,]\d\d [A-Z]{3}\b|(\b[A-Z]{3}|:|(?i:total|sum|balance|due)\pL*) -?[\d.,' ]*\d[.,]\d\d$`,
+	)
+	leadingLabel = regexp.MustCompile(`^\pL[\pL .#]{0,24}:`)
+)
+
+// labelKey identifies the label that a line begins with. Its text is empty if there is none.
+func labelKey(l *pdfLine) marginKey {
+	return marginKey{leadingLabel.FindString(l.text), heightKey(l)}
+}
+
+// addLabels counts the labels in the margins of one page.
+func (c marginCounts) addLabels(m pageMargins) {
+	onPage := map[marginKey]bool{}
+	for _, l := range slices.Concat(m.top, m.bottom) {
+		if key := labelKey(l); key.text != "" && l.table == nil && !onPage[key] {
+			onPage[key] = true
+			c[key]++
+		}
+	}
+}
+
+// isData reports whether a repeated line says something about its own page, as in a batch of invoices: it has a
+// price, or a label that has another value on other pages.
+func (h *runningHeaders) isData(l *pdfLine) bool {
+	key := h.counts.bestKey(l, h.page)
+	return price.MatchString(l.text) || h.repeats(l) && h.labels[labelKey(l)] > h.counts[key]
+}

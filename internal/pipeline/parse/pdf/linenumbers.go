@@ -28,10 +28,10 @@ type marginNumber struct {
 }
 
 // withoutLineNumbers removes the line numbers of a page.
-func withoutLineNumbers(lines []pdfLine) []pdfLine {
+func withoutLineNumbers(lines []pdfLine, rules []pdfBox) []pdfLine {
 	for _, column := range numberColumns(lines) {
 		numbers, step := evenlyCounting(column)
-		if len(numbers) < minLineNumbers {
+		if len(numbers) < minLineNumbers || areInRuledRows(numbers, rules) {
 			continue
 		}
 
@@ -39,11 +39,42 @@ func withoutLineNumbers(lines []pdfLine) []pdfLine {
 		for _, n := range numbers {
 			stripped[n.line].removeOuterWord(n.atEnd)
 		}
-		if countsLinesOf(numbers, step, stripped) {
+		if countsLinesOf(numbers, step, stripped) && areInMargin(numbers, step, stripped) {
 			lines = stripped
 		}
 	}
 	return slices.DeleteFunc(lines, pdfLine.isEmpty)
+}
+
+// areInRuledRows reports whether horizontal rules separate most of the numbers, as they do the rows of a table.
+func areInRuledRows(numbers []marginNumber, rules []pdfBox) bool {
+	separated := 0
+	for i, n := range numbers[1:] {
+		if slices.ContainsFunc(rules, func(r pdfBox) bool {
+			isBetween := r.bottom > n.box.middle() && r.top < numbers[i].box.middle()
+			return isBetween && r.left < n.box.right && r.right > n.box.left
+		}) {
+			separated++
+		}
+	}
+	return 2*separated >= len(numbers)
+}
+
+// areInMargin reports whether no text stands close above or below numbers: neither the name of a column, nor a
+// paragraph. A page full of numbers may reach up to its running header.
+func areInMargin(numbers []marginNumber, step int, lines []pdfLine) bool {
+	const (
+		minFullPage = 20 // lines
+		reach       = 3  // ems
+	)
+
+	strip := numbers[0].box.union(numbers[len(numbers)-1].box)
+	return len(numbers) >= minFullPage || !slices.ContainsFunc(lines, func(l pdfLine) bool {
+		isNear := l.hasPosition() && strip.intersection(l.box()).height() > -reach*l.size
+		return isNear && slices.ContainsFunc(l.allCells(), func(c pdfCell) bool {
+			return c.left < strip.right && c.right > strip.left && hasLetter(c.text)
+		})
+	})
 }
 
 // allWords returns the words of a cell, as far as their positions are known.
@@ -163,7 +194,9 @@ func hasWrappedSentences(lines []pdfLine) bool {
 	for i := 1; i < len(lines); i++ {
 		a, b := lines[i-1], lines[i]
 		isFull := a.cells == nil && a.width() >= minNumberedWidth*a.size && margin-a.right < a.width()/4
-		if isFull && b.cells == nil && runsOn(a.text, b.text) {
+		firstWord, _, _ := strings.Cut(a.text, " ")
+		isNextEntry := strings.HasPrefix(b.text, firstWord+" ")
+		if isFull && b.cells == nil && !isNextEntry && runsOn(a.text, b.text) {
 			wrapped++
 		}
 		hasPunctuation = hasPunctuation || strings.ContainsAny(b.text, ".;?。")

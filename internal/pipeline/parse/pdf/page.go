@@ -70,6 +70,7 @@ type pdfLine struct {
 	left, right    float32
 	base, lastBase float32 // first and last baseline, which differ for a table or an address block
 	size           float32 // font size; 0 if the position is unknown
+	depth          float32 // distance from the top or bottom edge as a share of the page's height; 0 if it is unknown
 
 	font      string // its name, if the whole line has one font
 	leadWords int32  // if only the title at the start of a numbered line has that font, its words with the number
@@ -163,7 +164,9 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 
 	d.readLinks(p, i+1)
 
+	lines = fillBlanks(p.withDrawnCheckboxes(lines))
 	lines = arrange(lines, p.rotatedRules())
+	p.measureDepths(lines)
 	d.keepGraphics(p, i, lines)
 	return lines, nil
 }
@@ -186,6 +189,7 @@ func (d *pdfDoc) loadText(p *pdfPage, i int) error {
 
 	p.blankHiddenChars(hidden)
 	d.restoreNamedGlyphs(p, i)
+	p.restoreCheckboxGlyphs()
 	p.restoreMinus()
 	p.composeAccents()
 
@@ -263,6 +267,7 @@ func (p *pdfPage) lines() []pdfLine {
 		out       []pdfLine
 		rotations []rotation // of the lines in out
 		bytes     [4]int     // by rotation
+		cells     [4]int
 		from      int
 	)
 	for i, r := range p.chars {
@@ -281,6 +286,7 @@ func (p *pdfPage) lines() []pdfLine {
 
 			if !l.slanted {
 				bytes[rot] += len(l.text)
+				cells[rot] += max(len(l.cells), 1)
 			}
 			if last := len(out) - 1; last >= 0 && rotations[last] == rot && out[last].appendFragment(l) {
 				continue
@@ -290,13 +296,24 @@ func (p *pdfPage) lines() []pdfLine {
 		}
 	}
 
-	p.rot = rotation(slices.Index(bytes[:], slices.Max(bytes[:])))
+	p.rot = mainRotation(bytes, cells)
 	for i, l := range out {
 		out[i].turn = (p.rot - rotations[i]) & 3
 		out[i].offAxis = out[i].isRotated() || l.isVerticalCJK()
 		out[i].notHeading = out[i].isRotated() && l.level == 0
 	}
 	return out
+}
+
+// mainRotation returns the direction of a page, given the amount of text in each.
+func mainRotation(bytes, cells [4]int) rotation {
+	most := slices.Index(bytes[:], slices.Max(bytes[:]))
+
+	// The turned column names of a matrix may be longer than all of its marks.
+	if cells[0] > 2*cells[most] && 4*bytes[0] > bytes[most] {
+		return 0
+	}
+	return rotation(most)
 }
 
 func (l pdfLine) isRotated() bool { return l.turn != 0 || l.slanted }

@@ -41,12 +41,12 @@ func arrange(lines []pdfLine, rules []pdfBox) []pdfLine {
 	rtl := 2*rtlLines > len(lines)
 
 	// Remove the gaps that would make running text look like a table.
-	lines = joinDropCaps(withoutLineNumbers(lines))
+	lines = joinDropCaps(withoutLineNumbers(lines, rules))
 	joinStretchedLines(lines)
 	lines = separateCaptions(lines)
 
 	// Tables come first, or their columns would be read one after another like columns of text.
-	lines = withTables(lines, rules, rtl)
+	lines = withTables(levelColumnNames(lines, rules), rules, rtl)
 	lines = inReadingOrder(splitAtGutters(lines), rtl)
 	lines = joinTables(lines)
 

@@ -21,6 +21,8 @@ const (
 	// maxRunningSize is the largest font of a running header, relative to the body. A larger line that
 	// repeats is a title that several pages share.
 	maxRunningSize = 1.3
+	// maxMarginDepth is the share of a page's height, at the top and at the bottom, that counts as its margin.
+	maxMarginDepth = 0.16
 )
 
 var (
@@ -39,6 +41,13 @@ type marginKey struct {
 	height int // in units of heightBucket
 }
 
+func heightKey(l *pdfLine) int {
+	if l.scanned {
+		return 0 // each sheet lies differently on the scanner
+	}
+	return int(l.base / heightBucket)
+}
+
 // keysOf returns the keys under which a line may repeat. The first is its text. In each of the others, a possible
 // page number is replaced by its offset from the page's index, which is the same on every page.
 func keysOf(l *pdfLine, page int) []marginKey {
@@ -48,11 +57,7 @@ func keysOf(l *pdfLine, page int) []marginKey {
 		maxNumerals   = 16
 	)
 
-	height := int(l.base / heightBucket)
-	if l.scanned {
-		height = 0 // each sheet lies differently on the scanner
-	}
-
+	height := heightKey(l)
 	keys := []marginKey{{l.text, height}}
 	for i, at := range numerals.FindAllStringIndex(l.text, maxNumerals) {
 		n, err := strconv.Atoi(l.text[at[0]:at[1]])
@@ -87,6 +92,16 @@ func mayBePageNumber(l *pdfLine, from, to int, isFirst bool) bool {
 	followsLabel := pageLabel.MatchString(before[max(0, len(before)-maxLabelBytes):]) // "Page 3"
 	precedesTotal := strings.HasSuffix(before, " ") && pageTotal.MatchString(after)   // "3 of 12"
 	return inOwnCell || followsLabel || precedesTotal
+}
+
+// measureDepths records how far each line is from the top or the bottom of the page.
+func (p *pdfPage) measureDepths(lines []pdfLine) {
+	page := p.rot.box(p.bounds)
+	for i, l := range lines {
+		if l.hasPosition() {
+			lines[i].depth = min(page.top-l.base, l.lastBase-page.bottom) / page.height()
+		}
+	}
 }
 
 // pageMargins holds the outermost lines of a page, each list ordered from the edge inwards.
@@ -147,18 +162,20 @@ type runningHeaders struct {
 	counts          marginCounts
 	setOff          marginCounts // of the footers that a gap separates from the body
 	seen            map[marginKey]bool
+	labels          marginCounts // of the labels that lines begin with
 	bodySize        float32
 	requiredRepeats int
 	page            int // index of the current page
 }
 
 // dropRunningHeaders removes page numbers, and running headers and footers. These are lines that repeat at the
-// same height on several pages, and are set off from the body. The first occurrence of a header stays, because
-// its text may appear nowhere else. So does a part of it that changes from page to page.
+// same height in the margins of several pages, and are set off from the body. The first occurrence of a header
+// stays, because its text may appear nowhere else. So does a part of it that changes from page to page.
 func dropRunningHeaders(pages [][]pdfLine) {
 	h := runningHeaders{
 		counts:          marginCounts{},
 		setOff:          marginCounts{},
+		labels:          marginCounts{},
 		seen:            map[marginKey]bool{},
 		bodySize:        rankFontSizes(pages).body,
 		requiredRepeats: max(minRepeats, min(len(pages)/4, maxRequiredRepeats)),
@@ -167,6 +184,7 @@ func dropRunningHeaders(pages [][]pdfLine) {
 	for i, lines := range pages {
 		allMargins[i] = margins(lines)
 		h.counts.add(allMargins[i], i)
+		h.labels.addLabels(allMargins[i])
 	}
 
 	for i, m := range allMargins {
@@ -193,6 +211,12 @@ func (h *runningHeaders) repeats(l *pdfLine) bool {
 // find returns the lines of a margin that belong to its running header.
 func (h *runningHeaders) find(margin []*pdfLine) []*pdfLine {
 	return separatedFromBody(margin, func(l *pdfLine) bool {
+		// Only a page number shows that a margin is unusually wide, as that of a book on office paper.
+		hasPageNumber := h.counts.bestKey(l, h.page).text != l.text
+		if l.depth > maxMarginDepth && !hasPageNumber {
+			return false
+		}
+
 		// Each table needs its own "in millions", however often that repeats.
 		isTitle := !l.scanned && l.size > maxRunningSize*h.bodySize
 		if isTitle || l.table != nil || unitWords.MatchString(l.text) {
@@ -214,8 +238,15 @@ func (h *runningHeaders) findFooter(margin []*pdfLine) []*pdfLine {
 // drop removes what an earlier page has had of a running header.
 func (h *runningHeaders) drop(l *pdfLine) {
 	l.notHeading = true
+	if h.isData(l) {
+		return
+	}
+
 	isRedundant := func(part *pdfLine) bool {
-		return h.repeats(part) && (h.seen[h.counts.bestKey(part, h.page)] || pageNumber.MatchString(part.text))
+		// A number that is the same on every page is no page number, but a year or an account.
+		key := h.counts.bestKey(part, h.page)
+		isPageNumber := pageNumber.MatchString(part.text) && (key.text != part.text || hasLetter(part.text))
+		return h.repeats(part) && (h.seen[key] || isPageNumber)
 	}
 
 	fields := fieldsOf(l)

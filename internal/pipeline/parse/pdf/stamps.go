@@ -1,6 +1,7 @@
 package pdf
 
 import (
+	"regexp"
 	"slices"
 )
 
@@ -74,7 +75,20 @@ func bodySizeOf(lines []pdfLine) (body float32) {
 	return body
 }
 
-// dropRepeatedStamps keeps each stamp only on the first page that has it, because "Draft" is worth finding once.
+// statusStamp matches the stamps that change what a page means, even if every page has them.
+var statusStamp = regexp.MustCompile(
+	`(?i)\b(cancel|void|(un)?paid|overdue|past due|reject|approved|storn|bezahlt|annul|anulad|pay[ée]|paga[dt])`,
+)
+
+// isWatermark reports whether a stamp that is on some of the pages says the same about all. A long document may lack
+// it on its cover.
+func (l pdfLine) isWatermark(stamped, pages int) bool {
+	inMargin := l.turn != 0 && !l.slanted
+	return (inMargin || stamped >= pages-pages/10) && !statusStamp.MatchString(l.text)
+}
+
+// dropRepeatedStamps keeps each watermark only on the first page that has it, because "Draft" is worth finding once.
+// Any other stamp stays once on each of its pages.
 // It also recognizes a level watermark on the pages where it covers no text.
 func dropRepeatedStamps(pages [][]pdfLine) {
 	type key struct {
@@ -99,7 +113,19 @@ func dropRepeatedStamps(pages [][]pdfLine) {
 		return
 	}
 
-	seen := map[key]bool{}
+	stamped := map[key][]int{} // the indexes of its pages
+	for i, lines := range pages {
+		for _, l := range lines {
+			if k := (key{l.text, l.size}); isStamp[k] {
+				stamped[k] = append(stamped[k], i)
+			}
+		}
+	}
+	for k, indexes := range stamped {
+		stamped[k] = slices.Compact(indexes)
+	}
+
+	keptOn := map[key]int{}
 	for i, lines := range pages {
 		var first []pdfLine
 		lines = slices.DeleteFunc(lines, func(l pdfLine) bool {
@@ -107,8 +133,8 @@ func dropRepeatedStamps(pages [][]pdfLine) {
 			if !isStamp[k] || !l.stamp && l.size < minWatermarkSize*body {
 				return false
 			}
-			if !seen[k] {
-				seen[k] = true
+			if last, seen := keptOn[k]; !seen || last < i && !l.isWatermark(len(stamped[k]), len(pages)) {
+				keptOn[k] = i
 				l.setStamp()
 				first = append(first, l)
 			}

@@ -28,6 +28,7 @@ func (t *pdfTable) cells() int {
 func (l pdfLine) hasPosition() bool { return l.size > 0 && !l.offAxis }
 
 // withTables detects the tables of a page, and replaces the cells of each with one line that holds the table.
+// Outside of tables, it joins labels with their values.
 func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 	// Package tables expects the first column on the left, so a right-to-left page is mirrored for it.
 	mirror := func(left, right float32) (float32, float32) {
@@ -43,8 +44,8 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 	}
 	fragments, starts := fragmentsOf(lines, mirror)
 
-	found := tables.Find(fragments, boxes)
-	if len(found) == 0 {
+	found, fields := tables.Find(fragments, boxes)
+	if len(found) == 0 && len(fields) == 0 {
 		return lines
 	}
 
@@ -69,30 +70,14 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 		}
 	}
 
+	joiner := fieldJoiner{lines, fragments, starts, taken}
+	joined := joiner.join(fields)
+
 	var out []pdfLine
-	for i, l := range lines {
-		out = append(out, insertBefore[i]...)
-		l.removeCells(taken[starts[i]:starts[i+1]])
-		if !l.isEmpty() {
-			out = append(out, l)
-		}
+	for i := range lines {
+		out = joiner.appendRest(append(out, insertBefore[i]...), i, joined)
 	}
-	return out
-}
-
-// removeCells removes the cells that belong to a table. The line keeps any text beside the table.
-func (l *pdfLine) removeCells(taken []bool) {
-	if !slices.Contains(taken, true) {
-		return
-	}
-
-	var rest []pdfCell
-	for i, c := range l.allCells() {
-		if !taken[i] {
-			rest = append(rest, c)
-		}
-	}
-	l.setCells(rest)
+	return slices.DeleteFunc(out, pdfLine.isEmpty)
 }
 
 // linesOfTable returns one line for a table. If the table is really blocks of text side by side, such as two

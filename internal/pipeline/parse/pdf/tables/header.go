@@ -10,6 +10,35 @@ const maxHeaderLines = 12
 
 // headerLines returns how many of the first lines name the columns.
 func (g *grid) headerLines() int {
+	if g.fieldLines() > 0 {
+		return 0
+	}
+	return g.linesAboveData()
+}
+
+// fieldLines returns how many of the first lines look like a header, but end with a line of fields.
+func (g *grid) fieldLines() int {
+	// The names of columns may have colons too, or follow a label such as "Year ended:".
+	isField := func(f *piece) bool {
+		if !f.opensField() {
+			return false
+		}
+		inList := f.below != nil && f.below.isLabel() || f.above != nil && f.above.isLabel()
+		amongNames := f.left != nil && f.left.isLabel() || f.value.right != nil && !f.value.right.hasLabel()
+		return inList || !amongNames
+	}
+	for i, r := range slices.Backward(g.rows[:g.linesAboveData()]) {
+		if slices.ContainsFunc(r, isField) {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+func (r row) mayNameColumns() bool { return len(r) > 1 && !slices.ContainsFunc(r, (*piece).hasLabel) }
+
+// linesAboveData returns the number of lines before the first that looks like data.
+func (g *grid) linesAboveData() int {
 	data := slices.IndexFunc(g.rows, func(r row) bool {
 		return r[0].from == 0 && 2*count(r[1:], (*piece).isValue) >= max(len(r)-1, 1)
 	})

@@ -20,7 +20,7 @@ func frameOf(columns, lines []float32) (rules []Box) {
 
 func wantTables(t *testing.T, fragments []Fragment, rules []Box, want string) {
 	t.Helper()
-	if got := renderTables(Find(fragments, rules)); got != want {
+	if got := renderTables(findTables(fragments, rules)); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
@@ -43,7 +43,7 @@ func TestTheLabelsOfAChartStayOutOfATableBesideIt_K4(t *testing.T) {
 	}
 	legend := Fragment{Text: "Tonnes", Left: 130, Right: 160, Base: -24, Size: 10, Line: 9}
 	wantTables(t, slices.Concat(table, axis(13), []Fragment{legend}), []Box{{108, -48, 200, -48}}, want)
-	if got := renderTables(Find(slices.Concat(table, axis(12)), nil)); !strings.Contains(got, "Oats|9|1,000") {
+	if got := renderTables(findTables(slices.Concat(table, axis(12)), nil)); !strings.Contains(got, "Oats|9|1,000") {
 		t.Errorf("a column in the rows of the table is lost: %s", got)
 	}
 }

@@ -27,6 +27,9 @@ type piece struct {
 	prose    bool      // a line in a column of running text
 	taken    bool
 	from, to int // its first and last column
+
+	neighbors
+	label, value *piece // its left and right neighbor, if they are in a field with it
 }
 
 func (f *piece) middle() float32 { return (f.Left + f.Right) / 2 }
@@ -108,7 +111,7 @@ func isCurrency(s string) bool {
 
 func isBullet(s string) bool {
 	r, n := utf8.DecodeRuneInString(s)
-	return n == len(s) && (strings.ContainsRune("•▪●◦‣·○■➢", r) || unicode.Is(unicode.Co, r))
+	return n == len(s) && (strings.ContainsRune("•▪●◦‣·○■➢☐☒", r) || unicode.Is(unicode.Co, r))
 }
 
 // piecesOf converts fragments to pieces. It splits closely spaced numbers, and attaches signs to their numbers.

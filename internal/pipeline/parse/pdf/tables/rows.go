@@ -28,6 +28,29 @@ func (r *gridRow) onlyLabel() bool {
 	return !slices.ContainsFunc(r.cells[1:], func(c []*piece) bool { return c != nil })
 }
 
+// wouldPartField reports whether adding a line to the row would put other text between a label and its value.
+func (r *gridRow) wouldPartField(line row) bool {
+	for i, f := range line {
+		if i > 0 && line[i-1].opensField() && line[i-1].from < f.from {
+			// A label may be centered beside the lines of its value.
+			isCentered := r.cells[line[i-1].from] == nil && r.end.base()-line.base() < 0.8*f.Size
+			above := r.cells[line[i-1].from]
+			isWrapped := above != nil && !above[len(above)-1].hasLabel() && line[i-1].startsLower()
+			if r.cells[f.from] != nil && !isCentered && !isWrapped {
+				return true
+			}
+		}
+
+		// A long title may be wrapped after its colon.
+		if cell := r.cells[f.from]; cell != nil && f.startsUpper() {
+			if last := cell[len(cell)-1]; last.opensField() && (!last.isLong() || f.hasLabel()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (g *grid) rulesBetween(upper, lower row) []Box {
 	return g.rules.between(upper[0].y(), lower[0].y())
 }
@@ -63,7 +86,7 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 				end = i + bottomAlignedLines(rows[n].end, band[i:])
 				opens = end > i
 			}
-			if i == 0 || opens || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
+			if i == 0 || opens || rows[n].wouldPartField(line) || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
 				next := gridRow{cells: make([][]*piece, len(g.columns)), first: line}
 				if n >= 0 {
 					next.above = g.rulesBetween(rows[n].end, line)
@@ -234,6 +257,7 @@ func repeatCell(rows []gridRow, c int, boxed bool) {
 	}
 	if filled == len(rows) && !boxed || rows[0].onlyLabel() ||
 		filled > 1 && slices.ContainsFunc(cell, (*piece).isValue) ||
+		filled > 1 && slices.ContainsFunc(cell, (*piece).inField) ||
 		len(textOf(cell)) > maxRepeated {
 		return
 	}

@@ -36,7 +36,7 @@ func (p *page) takeStrip(seed []row) {
 	if seed[0][0].taken || p.attempts > maxAttempts {
 		return
 	}
-	box, size := boxOf(slices.Concat(seed...)), seed[0].size()
+	box, size := boxOf(withFields(slices.Concat(seed...))), seed[0].size()
 	for _, body := range p.candidates(p.inside(Box{box.Left - size, -math.MaxFloat32, box.Right + size, math.MaxFloat32})) {
 		top, bottom := body[0].base(), body[len(body)-1].base()
 		leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, bottom, box.Left - size, top + size}) == nil
@@ -55,12 +55,12 @@ func (p *page) takeBorderless(body []row) {
 	}
 	box, size := boxOf(slices.Concat(body...)), body[0].size()
 	box.Top += 0.6 * size
-	found := withSiblings(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
+	found := withFields(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
 	g := newGrid(found, rules{}, false)
 	if g == nil || !g.isBorderlessTable() {
 		return
 	}
-	found = withSiblings(append(found, p.headerAbove(g)...))
+	found = withFields(append(found, p.headerAbove(g)...))
 	box = boxOf(found)
 	box.Top += size
 	if g = newGrid(found, p.rules.near(box), false); g != nil {
@@ -228,7 +228,7 @@ func (g *grid) isBorderlessTable() bool {
 	}
 	markers := count(full, func(r row) bool { return marker.MatchString(r[0].Text) && r[1].kind == kindText })
 	// Pieces that were not drawn row by row may be side by side by chance.
-	scattered := 2*count(full, func(r row) bool { return r[1].Line < r[0].Line || r[1].Line > r[0].Line+3 }) > len(full)
+	scattered := 2*count(full, row.isScattered) > len(full)
 	switch {
 	case g.isChart(len(all)),
 		g.hasLineNumbers(),
@@ -245,6 +245,12 @@ func (g *grid) isBorderlessTable() bool {
 			5*len(full) > 3*len(g.rows)
 	}
 	return true
+}
+
+// isScattered reports whether a row was not drawn at once, and is not one field either.
+func (r row) isScattered() bool {
+	isField := !slices.ContainsFunc(r[1:], func(f *piece) bool { return f.label == nil })
+	return !isField && (r[1].Line < r[0].Line || r[1].Line > r[0].Line+3)
 }
 
 // hasLineNumbers reports whether a grid is text with numbered lines, as in transcripts and bills.

@@ -1,5 +1,5 @@
 // Package tables finds the tables of a page, and their rows, columns and headers, from the
-// positions of text and rules. It serves text layers and OCR alike.
+// positions of text and rules. It also pairs labels with their values. It serves text layers and OCR alike.
 //
 // Coordinates are in points, with text running to the right and y growing upwards. Each fragment
 // belongs to at most one table, and a table has all the text of its fragments.
@@ -54,19 +54,21 @@ type page struct {
 	attempts int
 }
 
-// Find returns the tables among fragments, which are in drawing order. lines are the rules drawn on the page.
+// Find returns the tables among fragments, which are in drawing order, and the fields outside of them. lines are
+// the rules drawn on the page.
 //
 // It makes several passes, from the strongest evidence to the weakest. Each pass sees only the text that the
 // earlier ones have not taken.
-func Find(fragments []Fragment, lines []Box) []Table {
-	const minFragments = 4 // two rows of two cells
+func Find(fragments []Fragment, lines []Box) ([]Table, []Field) {
+	const minFragments = 2 // a label and its value
 	if len(fragments) < minFragments || len(fragments) > maxFragments {
-		return nil
+		return nil, nil
 	}
 
 	p := &page{pieces: piecesOf(fragments), rules: newRules(lines)}
 	p.skipDisplayType()
 	p.skipCharts()
+	p.bindFields()
 
 	// First, tables with a grid of rules.
 	for _, frame := range p.rules.frames() {
@@ -91,7 +93,7 @@ func Find(fragments []Fragment, lines []Box) []Table {
 	for _, body := range p.candidates(p.pieces) {
 		p.takeBorderless(body)
 	}
-	return p.tables
+	return p.tables, p.fields()
 }
 
 // skipDisplayType keeps drop caps and large lettering in figures out of tables. They are as tall as several
@@ -136,6 +138,16 @@ func withSiblings(pieces []*piece) []*piece {
 
 // take adds the table of a grid to the result, and marks its pieces as taken.
 func (p *page) take(g *grid, pieces []*piece) {
+	// Fields above the names of the columns are no part of the table.
+	if n := g.fieldLines(); n > 0 && slices.ContainsFunc(g.rows[n:g.linesAboveData()], row.mayNameColumns) {
+		below := withSiblings(slices.Concat(g.rows[n:]...))
+		if rest := newGrid(below, g.rules, g.framed); rest != nil {
+			g, pieces = rest, below
+		} else {
+			g.assign()
+		}
+	}
+
 	t := g.table()
 	for _, f := range pieces {
 		f.taken, t.Fragments = true, append(t.Fragments, f.ids...)

@@ -69,7 +69,7 @@ The wheel is fed by a race that     from there the water falls on it
 leaves the river above the weir     and turns the upper of two stones
 and runs along the meadow, and      through a pair of wooden gears.`: "",
 	} {
-		if got := renderTables(Find(drawPage(page), nil)); got != want {
+		if got := renderTables(findTables(drawPage(page), nil)); got != want {
 			t.Errorf("%s\ngives %s\nwant  %s", page, got, want)
 		}
 	}
@@ -77,7 +77,7 @@ and runs along the meadow, and      through a pair of wooden gears.`: "",
 
 func TestAHeaderThatIsDrawnLastStaysWithItsTable_K4(t *testing.T) {
 	page := drawPage("        First    Second\n        2025     2024\n" + strings.Repeat("Rye        1        2\n", 15))
-	found := Find(slices.Concat(page[4:], page[:4]), nil)
+	found := findTables(slices.Concat(page[4:], page[:4]), nil)
 	if got := renderTables(found); len(found) != 1 || !strings.HasPrefix(got, "[|First 2025|Second 2024] / Rye|1|2") {
 		t.Error(got)
 	}
@@ -91,7 +91,7 @@ func FuzzFind(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		fragments, rules := randomPage(rand.New(rand.NewPCG(seed, 0)))
 		claimed := map[int]bool{}
-		for _, table := range Find(fragments, rules) {
+		for _, table := range findTables(fragments, rules) {
 			text := strings.Join(slices.Concat(table.Rows...), " ")
 			for _, i := range table.Fragments {
 				for word := range strings.FieldsSeq(fragments[i].Text) {
@@ -133,4 +133,9 @@ func randomPage(r *rand.Rand) (fragments []Fragment, rules []Box) {
 		r.Shuffle(len(fragments), func(i, k int) { fragments[i], fragments[k] = fragments[k], fragments[i] })
 	}
 	return fragments, rules
+}
+
+func findTables(fragments []Fragment, rules []Box) []Table {
+	found, _ := Find(fragments, rules)
+	return found
 }
