@@ -142,7 +142,7 @@ func (f *piece) isName() bool {
 func (f *piece) namesNumber() bool {
 	v := f.right
 	isClose := v.Left-f.Right < minBlockGap*f.Size && f.isExactlyLevel(v)
-	return f.Bold && !v.Bold && v.kind != kindText && isClose && f.isName()
+	return f.Bold && !v.Bold && v.kind != kindText && v.hasDigit() && isClose && f.isName()
 }
 
 // amountsBeside counts the amounts of money among the numbers that follow a piece.
@@ -189,10 +189,10 @@ func (f *piece) namesNeighbor() bool {
 
 	// In two columns of running text, a colon leads to the line below.
 	isText := v.prose || v.inSentence()
-	inParagraph := isText && v.above != nil && v.above.label == nil && v.above.isLong() &&
-		(v.startsLower() || !f.isExactlyLevel(v))
+	inBlock := v.above != nil && v.above.label == nil
+	inParagraph := isText && inBlock && v.above.isLong() && (v.startsLower() || !f.isExactlyLevel(v))
 	endsParagraph := f.prose && (f.below == nil || !f.below.hasLabel()) || f.inSentence() || f.words() > maxLabelWords
-	if inParagraph || endsParagraph && (isText || v.isLong() || !f.isExactlyLevel(v)) {
+	if inParagraph || endsParagraph && (isText || inBlock || v.isLong() || !f.isExactlyLevel(v)) {
 		return false
 	}
 
