@@ -56,12 +56,15 @@ type pair struct {
 }
 
 func loadBusiness(o options) (samples []sample, err error) {
-	index := filepath.Join(o.cache, "business.json")
+	folder, index := filepath.Join(o.folder, "business"), filepath.Join(o.cache, "business.json")
+	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil // the set is optional, because it needs Poppler
+	}
 
 	var files []businessFile
 	err = readJSON(index, &files)
 	if errors.Is(err, fs.ErrNotExist) {
-		if files, err = prepareBusiness(filepath.Join(o.folder, "business")); err == nil {
+		if files, err = prepareBusiness(folder); err == nil {
 			err = writeJSON(index, files)
 		}
 	}
@@ -142,7 +145,8 @@ func describeBusinessFile(pages [][]textBox) (f businessFile) {
 		})
 		for k, label := range phrases {
 			next := slices.IndexFunc(phrases[k+1:], label.isLevelWith)
-			if next < 0 || len(fold(label.Text, unicode.Letter)) < 3 || len(strings.Fields(label.Text)) > maxLabelWords {
+			isName := len(fold(label.Text, unicode.Letter)) >= 3 && len(strings.Fields(label.Text)) <= maxLabelWords
+			if next < 0 || !isName {
 				continue
 			}
 

@@ -32,7 +32,8 @@ func loadPapers(o options) (samples []sample, err error) {
 	}
 
 	for _, paper := range papers {
-		samples = append(samples, sample{path: filepath.Join(folder, paper.File), score: func(p *pipeline.Parsed, s *scores) {
+		path := filepath.Join(folder, paper.File)
+		samples = append(samples, sample{path: path, score: func(p *pipeline.Parsed, s *scores) {
 			scoreHeadings(p, paper.Titles, s)
 			scoreCaptions(p, s)
 		}})

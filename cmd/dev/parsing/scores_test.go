@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/pipeline"
 )
 
 func TestAnOrderTestAllowsOnlyItsEdits(t *testing.T) {
@@ -27,5 +29,19 @@ func TestACellInTheWrongColumnLosesItsNeighbor(t *testing.T) {
 	s.compare("cells", neighbors([][]string{{"a", "b"}, {"c", "", "d"}}), neighbors([][]string{{"A", "B"}, {"C", "D"}}))
 	if s.ratios["cells, recall"] != (ratio{3, 4}) || s.ratios["cells, precision"] != (ratio{3, 3}) {
 		t.Errorf("got %v", s.ratios)
+	}
+}
+
+func TestAValueCountsOnlyDirectlyAfterItsLabel(t *testing.T) {
+	f := describeBusinessFile([][]textBox{{
+		{"Farm:", 0, 0, 30, 10}, {"Hillside", 80, 0, 120, 10},
+		{"Sacks:", 0, 12, 30, 22}, {"40", 80, 12, 90, 22},
+	}})
+	for text, want := range map[string]int{"Farm: Hillside Sacks: | 40": 2, "Farm: Sacks: Hillside 40": 0} {
+		s := newScores()
+		f.score(&pipeline.Parsed{Text: text}, s)
+		if got := s.ratios["labels followed by their value"]; got != (ratio{want, 2}) {
+			t.Errorf("%q: got %v", text, got)
+		}
 	}
 }

@@ -34,7 +34,8 @@ func pdfStack(x, y, pitch int, lines ...string) (out string) {
 }
 
 func TestPDFValuesFollowTheirLabelsHoweverTheyAreDrawn_K9(t *testing.T) {
-	labels := pdfStack(10, 350, 12, "Farm:", "Grain:", "Sacks:", "Note:") + pdfStack(250, 344, 17, "Milling", "Freight") +
+	labels := pdfStack(10, 350, 12, "Farm:", "Grain:", "Sacks:", "Note:") +
+		pdfStack(250, 344, 17, "Milling", "Freight") +
 		pdfStack(10, 150, 12, "Order date", "Driver", "Plate")
 	values := pdfStack(70, 351, 12, "Hillside", "Rye", "40", "Damp at the", "bottom") +
 		pdfStack(330, 344, 17, "$80.00", "$12.50") + pdfStack(100, 150, 12, "May 3, 2024", "Jo Mills", "KL 204")

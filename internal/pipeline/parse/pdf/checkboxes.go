@@ -223,6 +223,8 @@ func (b *checkbox) findText(lines []pdfLine) (found bool) {
 			if w.left < b.box.left || !adjoins {
 				gap += maxOptionGap * l.size
 			}
+			gap -= (l.base - b.box.bottom) / l.size // the first line of a wrapped text wins
+
 			namesRow := l.left < b.box.left && !startsLower(l.text)
 			if (adjoins || namesRow) && (!found || gap < nearest) && len(onlyLetters(l.text)) > 1 {
 				b.line, b.word, b.hasText = i, w, adjoins

@@ -83,7 +83,8 @@ func isLabelOf(label, value *pdfLine, size float32) bool {
 var (
 	// price matches an amount with a currency, or one that ends a labeled line.
 	price = regexp.MustCompile(
-		`\p{Sc} ?\d|\d ?\p{Sc}|\d[.,]\d\d [A-Z]{3}\b|(\b[A-Z]{3}|:|(?i:total|sum|balance|due)\pL*) -?[\d.,' ]*\d[.,]\d\d$`,
+		`\p{Sc} ?\d|\d ?\p{Sc}|\d[.,]\d\d [A-Z]{3}\b|` +
+			`(\b[A-Z]{3}|:|(?i:total|sum|balance|due)\pL*) -?[\d.,' ]*\d[.,]\d\d$`,
 	)
 	leadingLabel = regexp.MustCompile(`^\pL[\pL .#]{0,24}:`)
 )

@@ -288,13 +288,17 @@ func (p *page) fields() (fields []Field) {
 
 // withFields returns pieces together with their free labels and values.
 func withFields(pieces []*piece) []*piece {
-	all := slices.Clone(pieces)
+	seen := make(map[*piece]bool, len(pieces))
 	for _, f := range pieces {
-		for l := f.label; l != nil && !l.taken; l = l.label {
-			all = append(all, l)
-		}
-		for v := f.value; v != nil && !v.taken; v = v.value {
-			all = append(all, v)
+		seen[f] = true
+	}
+
+	all := slices.Clone(pieces)
+	for i := 0; i < len(all); i++ {
+		for _, f := range []*piece{all[i].label, all[i].value} {
+			if f != nil && !f.taken && !seen[f] {
+				seen[f], all = true, append(all, f)
+			}
 		}
 	}
 	return withSiblings(all)

@@ -43,7 +43,7 @@ func findNeighbors(pieces []*piece) {
 
 // offerNeighbors makes two level pieces neighbors, if a is left of b and they have no nearer ones.
 func offerNeighbors(a, b *piece) {
-	if a.Left >= b.Left || a.Right > b.Left+a.Size/2 {
+	if isLeft := a.Left < b.Left && a.Right <= b.Left+a.Size/2; !isLeft { // negated to catch NaN too
 		return
 	}
 	if a.right == nil || a.isNearer(b, a.right) {

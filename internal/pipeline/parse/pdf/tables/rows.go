@@ -86,7 +86,8 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 				end = i + bottomAlignedLines(rows[n].end, band[i:])
 				opens = end > i
 			}
-			if i == 0 || opens || rows[n].wouldPartField(line) || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
+			opens = i == 0 || opens || rows[n].wouldPartField(line)
+			if opens || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
 				next := gridRow{cells: make([][]*piece, len(g.columns)), first: line}
 				if n >= 0 {
 					next.above = g.rulesBetween(rows[n].end, line)
