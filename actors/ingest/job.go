@@ -166,7 +166,9 @@ func (j *Job) newSlot(ctx context.Context, slots *sched.Scheduler, limit int, w 
 		j.watch.stop()
 		defer j.watch.start()
 
-		return slots.Acquire(ctx, j.Scope.Tenant, j.KB, limit, w)
+		release, err := slots.Acquire(ctx, j.Scope.Tenant, j.KB, limit, w)
+		w = w.Resumed()
+		return release, err
 	})
 }
 

@@ -24,7 +24,7 @@ type ParseRequest struct {
 	MediaType string // declared type; may be empty
 	Body      io.Reader
 	Size      int64 // in bytes
-	// Yield wraps a wait for a parser, so that the caller can free its processing slot meanwhile. It may be nil.
+	// Yield wraps a wait for a parser or for OCR, so that the caller can free its processing slot. It may be nil.
 	Yield func(wait func() error) error
 	// BeginOCRCall is told of each call to an OCR service. It may be nil.
 	BeginOCRCall func() (end func())

@@ -205,16 +205,33 @@ func (j *Job) parseBlob(ctx context.Context, blob string, held *sched.Slot) (*pi
 	}
 	defer func() { _ = body.Close() }()
 
+	isYielding := false
 	defer j.Profile.Begin(offload.InOwnParser)()
 	return j.parseSource(ctx, ParseRequest{
 		Body: body,
 		Size: info.Size,
 		Yield: func(wait func() error) error {
+			isYielding = true
+			defer func() { isYielding = false }()
 			defer j.Profile.Pause(offload.InOwnParser)()
 			return held.Yield(wait)
 		},
-		BeginOCRCall: func() func() { return j.Profile.Begin(offload.InOCRService) },
+		BeginOCRCall: func() func() { return j.beginOCRCall(isYielding) },
 	}, blob)
+}
+
+// beginOCRCall profiles a call to the OCR service. Unlike other waits without a slot, it counts as parsing.
+func (j *Job) beginOCRCall(isYielding bool) (end func()) {
+	endCall := j.Profile.Begin(offload.InOCRService)
+	if !isYielding {
+		return endCall
+	}
+
+	endParsing := j.Profile.Begin(offload.InOwnParser)
+	return func() {
+		endParsing()
+		endCall()
+	}
 }
 
 // split chunks a parsed source. It takes the slot, unless parsing has done so.

@@ -36,7 +36,7 @@ type ParseRequest struct {
 	Source
 	Tenant     string
 	OCRVersion string // of that node
-	// Yield wraps a wait for a parser process, and frees the slot meanwhile.
+	// Yield wraps a wait for a parser process or for OCR, and frees the slot meanwhile.
 	Yield func(wait func() error) error
 }
 
@@ -248,16 +248,21 @@ func (s *Server) embed(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 	return &nodev1.StepResult{Embeddings: encodeEmbeddings(embeddings)}, err
 }
 
-// newSlot returns a slot of the step's tenant, which is taken only while no search runs.
+// newSlot returns a slot of the step's tenant, which waits for a gap between searches.
 func (s *Server) newSlot(ctx context.Context, step *nodev1.Step, work sched.Work) *sched.Slot {
 	work.LowPriority = step.GetLowPriority()
 	limit := int(min(step.GetMaxSlots(), int64(s.cfg.OfferedSlots)))
 
+	isParsing := false
 	return sched.NewSlot(func() (func(), error) {
-		if err := s.awaitSearches(ctx); err != nil {
+		// A scan that went back to its owner would lose the pages that it has read.
+		if err := s.awaitSearches(ctx); err != nil && !isParsing {
 			return nil, err
 		}
-		return s.cfg.Slots.Acquire(ctx, step.GetTenant(), step.GetKnowledgeBase(), limit, work)
+
+		release, err := s.cfg.Slots.Acquire(ctx, step.GetTenant(), step.GetKnowledgeBase(), limit, work)
+		work, isParsing = work.Resumed(), work.Stage == sched.StageParse
+		return release, err
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 // Scheduler shares a node's processing slots between tenants, and each tenant's share between its
 // knowledge bases. It uses start-time fair queueing weighted by cost: whoever has used the least slot time
 // goes next. A task is charged an estimate from its size when it starts, and its actual time when it ends.
-// Tasks are short (parse one document, embed one batch), so a long document does not hold a slot. Within a
+// Tasks are short (one parse, one page of OCR, one batch), so a long document does not hold a slot. Within a
 // tenant, embedding goes after parsing, because keyword search already finds those documents.
 //
 // An idle tenant rejoins near the current virtual time: it is served immediately, but cannot bank more
@@ -38,6 +38,15 @@ type Work struct {
 	Stage       Stage
 	Bytes       int64 // size of the source or of the texts
 	LowPriority bool  // background work, which runs after all other tasks of the tenant
+}
+
+// Resumed describes a task that takes a slot again. The rest of a parse has no known size, and no low priority, because
+// others may be waiting for its parser.
+func (w Work) Resumed() Work {
+	if w.Stage == StageParse {
+		return Work{Stage: StageParse}
+	}
+	return w
 }
 
 // Stage is a kind of task with its own cost per byte.

@@ -35,6 +35,7 @@ type Parser struct {
 func (p *Parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
 	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Yield: r.Yield}
 	req.OCR = observeServiceCalls(p.OCR, r.BeginOCRCall)
+	req.OCRIsService = p.usesOCRService()
 
 	unload, err := p.load(&req, r.Body, r.Size)
 	if err != nil {
@@ -43,6 +44,11 @@ func (p *Parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	defer unload()
 
 	return p.Pool.Parse(ctx, req)
+}
+
+func (p *Parser) usesOCRService() bool {
+	_, isService := p.OCR.(*ocr.Service)
+	return isService
 }
 
 // Render implements ingest.Renderer.

@@ -87,12 +87,13 @@ func (s *Steps) OCRVersion(ctx context.Context) (string, error) {
 // ParseStep implements offload.Parser.
 func (s *Steps) ParseStep(ctx context.Context, r offload.ParseRequest) (*pipeline.Parsed, error) {
 	request := sandbox.Request{
-		Tenant:    r.Tenant,
-		Name:      r.Name,
-		MediaType: r.MediaType,
-		OCR:       s.chooseOCR(ctx, r.OCRVersion),
-		Yield:     r.Yield,
-		NoResume:  true,
+		Tenant:       r.Tenant,
+		Name:         r.Name,
+		MediaType:    r.MediaType,
+		OCR:          s.chooseOCR(ctx, r.OCRVersion),
+		OCRIsService: s.parser.usesOCRService(),
+		Yield:        r.Yield,
+		NoResume:     true,
 	}
 
 	unload, err := s.load(ctx, &request, r.Source)

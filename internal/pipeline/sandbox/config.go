@@ -19,7 +19,7 @@ type Config struct {
 	// standard input and output. Default: this executable with "parse-worker".
 	Command []string
 	// Size is how many workers run at most; one tenant has at most one less, if
-	// there are several. Default: [DefaultSize].
+	// there are several. One more runs while scans have them all. Default: [DefaultSize].
 	Size int
 	// MemoryBytes caps the private memory of a worker. Default [DefaultMemory], and not
 	// below 384 MiB where PDFs are parsed: compiling their module peaks at 315

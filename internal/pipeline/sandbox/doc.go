@@ -33,6 +33,7 @@
 //   - what a worker answers is not believed: sizes are capped before they are
 //     read and the result must pass parse.Check;
 //   - with several workers no tenant holds all of them;
+//   - scans never keep other jobs from a worker for long, and the scans of different tenants take turns;
 //   - after Close no worker and no goroutine is left.
 //
 // A worker's life: lazily started → idle ⇄ busy (one job at a time) → stopped

@@ -13,79 +13,234 @@ import (
 //
 // Jobs are otherwise served in order of arrival. Fairness is the caller's concern: a server's jobs
 // each hold a slot of its fair scheduler while they wait for another tenant's.
+//
+// A scan may take an hour, so it also needs a turn, of which there are as many as workers. While scans with turns have
+// all workers, there is one spare worker. Only those scans give up their slots while they have a worker, so a job that
+// waits with its slot always waits for one that can proceed.
 type workerLimit struct {
-	workers chan struct{} // one token for each running job
+	size int
 
-	mu      sync.Mutex
-	tenants map[string]*tenantLimit // only tenants with running or waiting jobs
+	mu        sync.Mutex
+	tenants   map[string]*tenantLimit // only tenants with running or waiting jobs
+	workers   []*claim                // that have one
+	turns     int                     // in use
+	forWorker []*claim                // waiters, in order of arrival
+	forTurn   []*claim
 }
 
 type tenantLimit struct {
-	tokens chan struct{} // one token for each job that is running or waiting for a worker
-	jobs   int           // reference count, guarded by workerLimit.mu
+	tokens chan struct{} // one token for each job that is running, or waiting for a worker or a turn
+
+	// workerLimit.mu guards the rest.
+	jobs  int // reference count
+	turns int
+}
+
+// claim is what one job holds of a [workerLimit], or waits for. It belongs to one goroutine.
+type claim struct {
+	limit    *workerLimit
+	name     string // of the tenant
+	tenant   *tenantLimit
+	yield    func(wait func() error) error
+	paused   fair.Paused
+	granted  chan struct{} // ends a wait for a worker or a turn
+	hasToken bool
+	hasTurn  bool // guarded by workerLimit.mu
 }
 
 func newWorkerLimit(workers int) *workerLimit {
-	return &workerLimit{workers: make(chan struct{}, workers), tenants: make(map[string]*tenantLimit)}
+	return &workerLimit{size: workers, tenants: make(map[string]*tenantLimit)}
 }
 
-// acquire waits for a worker until ctx is done. Call release once when the job ends. A job that waits for its
+// acquire waits for a worker until ctx is done. Release the claim once when the job ends. A job that waits for its
 // tenant's other jobs does so within yield, unless that is nil.
-func (l *workerLimit) acquire(
-	ctx context.Context,
-	tenant string,
-	yield func(wait func() error) error,
-) (release func(), err error) {
-	paused := fair.Pause(ctx) // a request needs no core of the server while another process works for it
-	own := l.addJobs(tenant, 1)
-	var taken []chan struct{}
-	take := func(tokens chan struct{}) error {
+func (l *workerLimit) acquire(ctx context.Context, tenant string, yield func(wait func() error) error) (*claim, error) {
+	if yield == nil {
+		yield = func(wait func() error) error { return wait() }
+	}
+	c := &claim{
+		limit:   l,
+		name:    tenant,
+		tenant:  l.addJob(tenant),
+		yield:   yield,
+		paused:  fair.Pause(ctx), // a request needs no core of the server while another process works for it
+		granted: make(chan struct{}, 1),
+	}
+
+	err := c.takeToken(ctx)
+	if err == nil {
+		err = c.await(ctx, &l.forWorker)
+	}
+	if err != nil {
+		c.release()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (l *workerLimit) addJob(tenant string) *tenantLimit {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	t := l.tenants[tenant]
+	if t == nil {
+		t = &tenantLimit{tokens: make(chan struct{}, max(1, l.size-1))}
+		l.tenants[tenant] = t
+	}
+	t.jobs++
+	return t
+}
+
+// update makes a change under the lock, and then gives whatever is free to the waiters.
+func (l *workerLimit) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+
+	for len(l.forTurn) > 0 && l.turns < l.size {
+		next := l.nextForTurn()
+		l.forTurn = without(l.forTurn, next)
+		next.beginTurn()
+		next.granted <- struct{}{}
+	}
+
+	for len(l.forWorker) > 0 && l.hasFreeWorker() {
+		next := l.forWorker[0]
+		l.forWorker = without(l.forWorker, next)
+		l.workers = append(l.workers, next)
+		next.granted <- struct{}{}
+	}
+}
+
+func (l *workerLimit) hasFreeWorker() bool {
+	endsSoon := func(c *claim) bool { return !c.hasTurn }
+	return len(l.workers) < l.size || !slices.ContainsFunc(l.workers, endsSoon)
+}
+
+// nextForTurn returns the first waiter among the tenants with the fewest turns. There must be one.
+func (l *workerLimit) nextForTurn() *claim {
+	return slices.MinFunc(l.forTurn, func(a, b *claim) int { return a.tenant.turns - b.tenant.turns })
+}
+
+// isContended reports whether a job waits for a worker.
+func (l *workerLimit) isContended() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.forWorker) > 0
+}
+
+func without(claims []*claim, c *claim) []*claim {
+	return slices.DeleteFunc(claims, func(other *claim) bool { return other == c })
+}
+
+func (c *claim) takeToken(ctx context.Context) error {
+	select {
+	case c.tenant.tokens <- struct{}{}:
+		c.hasToken = true
+		return nil
+	default:
+	}
+
+	return c.yield(func() error {
 		select {
-		case tokens <- struct{}{}:
-			taken = append(taken, tokens)
+		case c.tenant.tokens <- struct{}{}:
+			c.hasToken = true
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-	release = func() {
-		for _, tokens := range slices.Backward(taken) {
-			<-tokens
-		}
-		l.addJobs(tenant, -1)
-		paused.Resume()
-	}
-	if yield == nil {
-		yield = func(wait func() error) error { return wait() }
-	}
-	select {
-	case own <- struct{}{}:
-		taken = append(taken, own)
-	default:
-		err = yield(func() error { return take(own) })
-	}
-	if err == nil {
-		err = take(l.workers)
-	}
-	if err != nil {
-		release()
-		return nil, err
-	}
-	return release, nil
+	})
 }
 
-// addJobs changes a tenant's reference count and returns its tokens.
-func (l *workerLimit) addJobs(tenant string, n int) chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t := l.tenants[tenant]
-	if t == nil {
-		t = &tenantLimit{tokens: make(chan struct{}, max(1, cap(l.workers)-1))}
-		l.tenants[tenant] = t
+// await waits in one of the limit's queues. After an error, the claim can only be released.
+func (c *claim) await(ctx context.Context, queue *[]*claim) error {
+	c.limit.update(func() { *queue = append(*queue, c) })
+
+	select {
+	case <-c.granted:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	t.jobs += n
-	if t.jobs == 0 {
-		delete(l.tenants, tenant)
+}
+
+func (c *claim) release() {
+	l := c.limit
+	l.update(func() {
+		c.endTurn()
+		l.workers = without(l.workers, c)
+		l.forWorker = without(l.forWorker, c)
+		l.forTurn = without(l.forTurn, c)
+
+		if c.tenant.jobs--; c.tenant.jobs == 0 {
+			delete(l.tenants, c.name)
+		}
+	})
+
+	if c.hasToken {
+		<-c.tenant.tokens
 	}
-	return t.tokens
+	c.paused.Resume()
+}
+
+// tryTurn takes a turn if one is free, and reports whether the job has one.
+func (c *claim) tryTurn() (hasTurn bool) {
+	c.limit.update(func() {
+		if !c.hasTurn && c.limit.turns < c.limit.size {
+			c.beginTurn()
+		}
+		hasTurn = c.hasTurn
+	})
+	return hasTurn
+}
+
+// offerTurn passes the job's turn on if a waiting tenant has none, or if that evens out their numbers.
+func (c *claim) offerTurn() (isTaken bool) {
+	l := c.limit
+	l.update(func() {
+		if len(l.forTurn) == 0 {
+			return
+		}
+
+		theirs := l.nextForTurn().tenant.turns
+		if isTaken = theirs == 0 || theirs+1 < c.tenant.turns; isTaken {
+			c.endTurn()
+		}
+	})
+	return isTaken
+}
+
+// awaitTurn gives up the job's worker, whose process must have ended, and waits for a turn and another worker.
+func (c *claim) awaitTurn(ctx context.Context) error {
+	l := c.limit
+	l.update(func() { l.workers = without(l.workers, c) })
+
+	if err := c.yield(func() error { return c.await(ctx, &l.forTurn) }); err != nil {
+		return err
+	}
+	return c.await(ctx, &l.forWorker)
+}
+
+// tenantHasScans reports whether a job of the same tenant has a turn, or waits for one.
+func (c *claim) tenantHasScans() bool {
+	c.limit.mu.Lock()
+	defer c.limit.mu.Unlock()
+
+	isSibling := func(other *claim) bool { return other.tenant == c.tenant }
+	return c.tenant.turns > 0 || slices.ContainsFunc(c.limit.forTurn, isSibling)
+}
+
+// beginTurn and endTurn need the limit's lock.
+func (c *claim) beginTurn() {
+	c.hasTurn = true
+	c.tenant.turns++
+	c.limit.turns++
+}
+
+func (c *claim) endTurn() {
+	if c.hasTurn {
+		c.hasTurn = false
+		c.tenant.turns--
+		c.limit.turns--
+	}
 }

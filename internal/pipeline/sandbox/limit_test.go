@@ -14,12 +14,12 @@ func mustAcquire(t *testing.T, l *workerLimit, tenant string) (release func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	release, err := l.acquire(ctx, tenant, nil)
+	c, err := l.acquire(ctx, tenant, nil)
 	if err != nil {
 		t.Errorf("%s got no worker: %v", tenant, err)
 		return func() {}
 	}
-	return release
+	return c.release
 }
 
 func mustTimeOut(t *testing.T, l *workerLimit, tenant string) {
@@ -76,8 +76,7 @@ func TestAJobYieldsWhileItWaitsForItsTenant(t *testing.T) {
 	var release func()
 	yields := 0
 	for range 2 {
-		var err error
-		release, err = l.acquire(t.Context(), "acme", func(wait func() error) error {
+		c, err := l.acquire(t.Context(), "acme", func(wait func() error) error {
 			yields++
 			release()
 			return wait()
@@ -85,6 +84,7 @@ func TestAJobYieldsWhileItWaitsForItsTenant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		release = c.release
 	}
 	if release(); yields != 1 || len(l.tenants)+len(l.workers) > 0 {
 		t.Errorf("%d yields; %d tenants and %d workers are left", yields, len(l.tenants), len(l.workers))

@@ -3,7 +3,6 @@ package sandbox
 import (
 	"bufio"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,17 +51,13 @@ func (p parent) Recognize(_ context.Context, picture parse.Picture) ([]parse.Rec
 	return reply.Pages, nil
 }
 
-// recognition is the parent's side of that, for one job.
+// recognition is the parent's side of that, for one attempt.
 type recognition struct {
-	ocr    parse.Recognizer
+	scan   *scan
 	worker *process
 	cfg    Config
-	until  time.Time
 	pages  int // asked for
 	more   grace
-
-	done        transcripts // of this attempt and earlier ones
-	interrupted bool        // by a failure that is retried
 }
 
 // drawTime is what a worker gets for each picture that it has drawn.
@@ -79,8 +74,12 @@ func (r *recognition) reply(ctx context.Context, pages int) (failed, broken erro
 		return nil, fmt.Errorf("%w: no image", errProtocol)
 	}
 	r.pages += pages
+
 	var reply replyFrame
-	reply.Pages, err = r.recognize(ctx, parse.Picture{Data: data, Pages: pages})
+	resume := r.more.pause(drawTime, r.cfg.OCRTime)
+	reply.Pages, err = r.scan.Recognize(ctx, parse.Picture{Data: data, Pages: pages})
+	resume()
+
 	switch e, known := errors.AsType[*pipeline.Error](err); {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -88,36 +87,10 @@ func (r *recognition) reply(ctx context.Context, pages int) (failed, broken erro
 		r.cfg.Logger.Debug("OCR failed on an image", "err", err)
 		reply.Error = toErrorFrame(err)
 	case err != nil:
-		r.interrupted = true
+		r.scan.interrupted = true
 		return err, err
 	}
 	return nil, writeJSON(r.worker.stdin, reply)
-}
-
-func (r *recognition) recognize(job context.Context, p parse.Picture) ([]parse.Recognized, error) {
-	key := sha256.Sum256(p.Data)
-	if pages, ok := r.done.pages[key]; ok {
-		r.more.pause(drawTime, r.cfg.OCRTime)()
-		return pages, nil
-	}
-	if time.Now().Before(r.until) {
-		ctx, cancel := context.WithDeadline(job, r.until)
-		defer cancel()
-		defer r.more.pause(drawTime, r.cfg.OCRTime)()
-		pages, err := r.ocr.Recognize(ctx, p)
-		if err == nil {
-			r.done.add(key, pages)
-		}
-		if err == nil || ctx.Err() == nil {
-			return pages, err
-		}
-	}
-	return nil, parseError(
-		parse.OCRTimeUsedUp,
-		fmt.Sprintf("OCR exceeded the time limit of %v (ocr.document_time); split the file", r.cfg.OCRTime),
-		false,
-		nil,
-	)
 }
 
 // grace is the time that a job has beyond its limits.

@@ -30,6 +30,9 @@ type Pool struct {
 	resume  resumable
 	inline  *parse.Parser // see Config.InlineText
 
+	// programs has a token for each call of a local OCR engine, so that the spare worker adds none to their memory.
+	programs chan struct{}
+
 	mu     sync.Mutex
 	idle   []*process // the last used is at the end, and used next
 	closed bool
@@ -43,6 +46,7 @@ func NewPool(c Config) (*Pool, error) {
 		return nil, fmt.Errorf("parse pool: %w", err)
 	}
 	p := &Pool{cfg: c, spawner: startSpawner(), limit: newWorkerLimit(c.Size), inline: parse.New(parse.Options{})}
+	p.programs = make(chan struct{}, c.Size)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p, nil
 }
@@ -59,14 +63,17 @@ type Request struct {
 
 	// OCR reads the pictures that the worker hands out; nil: they say that they need it.
 	OCR parse.Recognizer
+	// OCRIsService says that OCR works on another machine.
+	OCRIsService bool
 	// NoResume discards the recognized pages if OCR fails, instead of keeping them for a retry.
 	NoResume bool
-	// Yield wraps a wait for a parser, so that the caller can free its processing slot meanwhile. It may be nil.
+	// Yield wraps a wait for a parser or for OCR, so that the caller can free its processing slot. It may be nil.
 	Yield func(wait func() error) error
 	// Load, if it is not nil, sets the source once a worker is free. Only [Pool.Render] and [Pool.Locate] call it.
 	Load func(*Request) (unload func(), err error)
 
 	view *viewFrame // nil for a parse
+	scan *scan
 }
 
 // Parse parses a source in a worker. It waits for a free worker as long as ctx
@@ -93,14 +100,46 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 			return p.inline.Parse(ctx, in)
 		}
 	}
-	release, err := p.acquire(ctx, r)
+
+	c, err := p.acquire(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer c.release()
 	span.Event("parser_taken") // the wait for it is over
+
+	r.scan = p.newScan(r, c)
+	return p.parseInTurns(ctx, r)
+}
+
+// parseInTurns runs a job again after each suspension, and keeps its recognized text for a retry if OCR fails.
+func (p *Pool) parseInTurns(ctx context.Context, r Request) (*pipeline.Parsed, error) {
+	s, source := r.scan, sourceKey{tenant: r.Tenant, name: r.Name, size: r.Size}
+	s.done = p.resume.take(source)
+
 	a, err := p.run(ctx, r)
+	for errors.Is(err, errSuspended) {
+		if err := p.suspend(ctx, s); err != nil {
+			return nil, err
+		}
+		a, err = p.run(ctx, r)
+	}
+
+	if s.interrupted && !r.NoResume {
+		p.resume.keep(source, s.done)
+	}
 	return a.parsed, err
+}
+
+// suspend waits for a scan's next turn. Any number of scans may wait, so their text shares the pool's bound meanwhile.
+func (p *Pool) suspend(ctx context.Context, s *scan) error {
+	key := sourceKey{suspended: s}
+	p.resume.keep(key, s.done)
+	s.done = transcripts{}
+
+	err := p.wait(ctx, s.claim.awaitTurn)
+	s.done = p.resume.take(key)
+	return err
 }
 
 // run runs a job that may use a worker, and once more if it has crashed one that served other jobs before.
@@ -112,19 +151,29 @@ func (p *Pool) run(ctx context.Context, r Request) (answer, error) {
 	return a, err
 }
 
-// acquire waits until the tenant may use a worker, ctx is done or the pool is closed.
-func (p *Pool) acquire(ctx context.Context, r Request) (release func(), err error) {
-	waitCtx, cancel := context.WithCancel(ctx)
+// acquire waits until the tenant may use a worker.
+func (p *Pool) acquire(ctx context.Context, r Request) (c *claim, err error) {
+	err = p.wait(ctx, func(ctx context.Context) (err error) {
+		c, err = p.limit.acquire(ctx, r.Tenant, r.Yield)
+		return err
+	})
+	return c, err
+}
+
+// wait ends a wait for a worker when ctx is done or the pool is closed.
+func (p *Pool) wait(ctx context.Context, forWorker func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	release, err = p.limit.acquire(waitCtx, r.Tenant, r.Yield)
+
+	err := forWorker(ctx)
 	switch {
 	case err == nil:
-		return release, nil
+		return nil
 	case p.ctx.Err() != nil:
-		return nil, ErrClosed
+		return ErrClosed
 	}
-	return nil, fmt.Errorf("wait for a parse worker: %w", err)
+	return fmt.Errorf("wait for a parse worker: %w", err)
 }
 
 // enter registers a user of the pool.
@@ -211,13 +260,10 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 
 // watched runs a job under the eyes of the watchdog.
 func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request) (answer, verdict) {
-	pictures := &recognition{ocr: r.OCR, worker: w, cfg: p.cfg, until: time.Now().Add(p.cfg.OCRTime)}
+	r.scan.beginAttempt()
+	pictures := &recognition{scan: r.scan, worker: w, cfg: p.cfg}
 	var asked func(int) (error, error)
-	source := sourceKey{r.Tenant, r.Name, r.Size}
 	if job.OCR {
-		if r.view == nil {
-			pictures.done = p.resume.take(source)
-		}
 		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }
 	}
 	stop, judged := make(chan struct{}), make(chan verdict, 1)
@@ -227,9 +273,6 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 	v := <-judged
 	if v == verdictNone && a.broken != nil && ctx.Err() != nil {
 		v = verdictCancelled // recognition has seen it before the watchdog
-	}
-	if pictures.interrupted && r.view == nil && !r.NoResume { // only a parse is resumed
-		p.resume.keep(source, pictures.done)
 	}
 	if pictures.pages > 0 {
 		w.jobs = max(w.jobs, p.cfg.MaxJobs) // the processor time of its life allows for one such job

@@ -60,11 +60,11 @@ func (p *Pool) runView(ctx context.Context, spanName string, r Request) (_ view,
 	}
 	defer p.users.Done()
 
-	release, err := p.acquire(ctx, r)
+	c, err := p.acquire(ctx, r)
 	if err != nil {
 		return view{}, err
 	}
-	defer release()
+	defer c.release()
 
 	if r.Load != nil {
 		unload, err := r.Load(&r)
@@ -74,6 +74,7 @@ func (p *Pool) runView(ctx context.Context, spanName string, r Request) (_ view,
 		defer unload()
 	}
 
+	r.scan = p.newScan(r, nil)
 	a, err := p.run(ctx, r)
 	return a.view, asRenderError(err)
 }

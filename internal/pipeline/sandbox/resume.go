@@ -40,6 +40,7 @@ func (t *transcripts) add(key [sha256.Size]byte, pages []parse.Recognized) {
 type sourceKey struct {
 	tenant, name string
 	size         int64
+	suspended    *scan // instead of the others, for a job that has not ended
 }
 
 type interruption struct {
@@ -48,7 +49,7 @@ type interruption struct {
 	expiry *time.Timer
 }
 
-// resumable keeps what OCR had done for sources when it failed, so that their retries skip it.
+// resumable keeps what OCR had done for sources when it failed or was suspended, so that they skip it next time.
 type resumable struct {
 	mu   sync.Mutex
 	kept []*interruption // oldest first

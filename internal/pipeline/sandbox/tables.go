@@ -42,11 +42,11 @@ func (p *Pool) exchange(ctx context.Context, tenant string, run func(*process) e
 	}
 	defer p.users.Done()
 
-	release, err := p.acquire(ctx, Request{Tenant: tenant})
+	c, err := p.acquire(ctx, Request{Tenant: tenant})
 	if err != nil {
 		return "", err
 	}
-	defer release()
+	defer c.release()
 
 	w, err := p.worker(false)
 	if err != nil {
