@@ -8,7 +8,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/offload"
 )
 
 // Task is the work of one child actor of a knowledge base: a [Job], a [Batch], a [Build] or a [BuildBatch].
@@ -47,7 +46,7 @@ func (t Task) run(ctx context.Context) (crash *Crash) {
 			crash = &Crash{Done: t.Done, text: fmt.Sprintf("panic: %v\n%s", p, debug.Stack())}
 		}
 	}()
-	defer t.Lead.Profile.Begin(offload.Running)()
+	defer t.Lead.Profile.BeginRun(len(t.Attempts))()
 
 	t.Run(ctx)
 	return nil

@@ -27,8 +27,8 @@ func (p *Profile) SetWaiting(w Waiting) {
 	}
 }
 
-// Backlog counts the waiting documents of this node by what limits them. isAtLimit reports whether a tenant uses its
-// whole concurrency limit.
+// Backlog counts the waiting documents of this node by what limits them. Where any further node would help, a slow
+// document counts as several. isAtLimit reports whether a tenant uses its whole concurrency limit.
 func (d *Dispatcher) Backlog(isAtLimit func(sched.PermitKey) bool) *nodev1.NodeBacklog {
 	d.mu.Lock()
 	backlogs := maps.Clone(d.backlogs)
@@ -53,7 +53,7 @@ func (d *Dispatcher) Backlog(isAtLimit func(sched.PermitKey) bool) *nodev1.NodeB
 		case !isSaturated && isAtLimit(w.Permits):
 			out.Tenant += n
 		default:
-			out.Nodes += n
+			out.Nodes += p.pace.weigh(n)
 		}
 	}
 	return out

@@ -321,6 +321,47 @@ func TestABacklogIsCountedByWhatLimitsIt_G1(t *testing.T) {
 	}
 }
 
+func TestABacklogIsWeighedByItsWork_G1(t *testing.T) {
+	for name, test := range map[string]struct {
+		waiting, batch int
+		runTime        time.Duration
+		want           int64
+	}{
+		"short files":  {90, 1, time.Second, 90},
+		"batches":      {90, 50, 12 * time.Second, 90},
+		"long reports": {90, 1, 12 * time.Second, 450},
+		"two books":    {2, 1, time.Hour, 40},
+	} {
+		withCluster(t, 2, func(t *testing.T, c *testCluster) {
+			p := c.NewProfile()
+			p.SetWaiting(Waiting{Documents: test.waiting})
+			queue := func() int64 { return c.Backlog(func(sched.PermitKey) bool { return false }).GetNodes() }
+
+			var ends []func()
+			for range 4 {
+				ends = append(ends, p.BeginRun(test.batch), p.Begin(InStep))
+			}
+			time.Sleep(test.runTime)
+			if got := queue(); got != test.want {
+				t.Errorf("%s: the queue is %d, want %d", name, got, test.want)
+			}
+
+			for _, end := range ends {
+				end()
+			}
+			if got := queue(); got < test.want {
+				t.Errorf("%s: the queue falls to %d between runs", name, got)
+			}
+
+			time.Sleep(time.Minute)
+			p.BeginRun(1)
+			if got := queue(); got != int64(test.waiting) {
+				t.Errorf("%s: a later import starts with a queue of %d", name, got)
+			}
+		})
+	}
+}
+
 func TestParsesThatWaitForAnOCRServiceAskForNoNodes_G1(t *testing.T) {
 	for inService, want := range map[time.Duration]*nodev1.NodeBacklog{
 		200 * time.Millisecond: {Nodes: 500},

@@ -40,6 +40,7 @@ const (
 // help it. It is safe for concurrent use. A nil *Profile, that of a single server, measures nothing.
 type Profile struct {
 	dispatcher *Dispatcher
+	pace       pace
 
 	mu     sync.Mutex
 	active [activities]int
@@ -53,6 +54,19 @@ func (d *Dispatcher) NewProfile() *Profile {
 		return nil
 	}
 	return &Profile{dispatcher: d}
+}
+
+// BeginRun notes that a run of some documents has begun. Call end once.
+func (p *Profile) BeginRun(documents int) (end func()) {
+	if p == nil {
+		return func() {}
+	}
+
+	endActivity, endTiming := p.Begin(Running), p.pace.begin(documents)
+	return func() {
+		endTiming()
+		endActivity()
+	}
 }
 
 // Begin notes that a run has begun an activity. Call end once.

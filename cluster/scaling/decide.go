@@ -133,7 +133,8 @@ func (s *State) rules(d *Decision) {
 			now.Latency.Round(time.Millisecond), l.latency)
 	}
 	if l.queue > 0 && now.Queue > l.queue {
-		d.because(ReasonQueue, "the queue length is %d, above the threshold of %d", now.Queue, l.queue)
+		d.because(ReasonQueue, "the queued work equals %d short documents, above the threshold of %d",
+			now.Queue, l.queue)
 	}
 	if len(d.Reasons) == 0 {
 		return

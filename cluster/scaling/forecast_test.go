@@ -113,10 +113,29 @@ func TestReadingsAddUp_G1(t *testing.T) {
 	if r.Load != 1 || r.Peak != 1 || r.Steady != 0 {
 		t.Errorf("a node that has just started: %+v", r)
 	}
-	if h := (History{}); Unchanged(h.Recent(now, API), 3) != 0 {
-		t.Error("no history, and yet nothing changed")
-	}
-	if d := Unchanged([]Sample{{Instances: 2}, {Instances: 3}, {Instances: 3}}, 3); d != 10*time.Minute {
-		t.Errorf("unchanged for %v", d)
+}
+
+func TestTheCooldownRunsInRealTime_G1(t *testing.T) {
+	const sinceSample = 20 * time.Second
+	now := time.Date(2026, 3, 2, 12, 5, 0, 0, time.UTC).Add(sinceSample)
+
+	for name, test := range map[string]struct {
+		sizes        []int
+		newest, want time.Duration
+	}{
+		"no history":            {nil, time.Hour, 0},
+		"added after a sample":  {[]int{2, 2}, 9 * time.Second, 9 * time.Second},
+		"added before a sample": {[]int{2, 3}, 34 * time.Second, 34 * time.Second},
+		"added earlier":         {[]int{2, 3, 3}, 7 * time.Minute, 7 * time.Minute},
+		"removed":               {[]int{4, 3}, 4 * time.Minute, sinceSample},
+		"restarted":             {[]int{3, 3, 3}, time.Second, 10*time.Minute + sinceSample},
+	} {
+		var recent []Sample
+		for _, size := range test.sizes {
+			recent = append(recent, Sample{Instances: size})
+		}
+		if got := Unchanged(recent, 3, now.Add(-test.newest), now); got != test.want {
+			t.Errorf("%s: unchanged for %v, want %v", name, got, test.want)
+		}
 	}
 }

@@ -84,13 +84,24 @@ func DaysNeeded(now time.Time) []int {
 	return out
 }
 
-// Unchanged returns how long a group has had its current size, according to the last hour's samples.
-func Unchanged(recent []Sample, instances int) time.Duration {
+// Unchanged returns how long a group has had its current size, according to the last hour's samples. newest is when
+// its newest node started, or zero. If the time of the change is uncertain, it assumes the latest.
+func Unchanged(recent []Sample, instances int, newest, now time.Time) time.Duration {
 	n := 0
 	for n < len(recent) && recent[len(recent)-1-n].Instances == instances {
 		n++
 	}
-	return time.Duration(n) * SampleEvery
+
+	// A sample has the size at the end of its interval, so the change lies between two samples.
+	atMost := now.Sub(now.Truncate(SampleEvery)) + time.Duration(n)*SampleEvery
+	atLeast := max(0, atMost-SampleEvery)
+
+	// A start at another time is a restart, which must not keep the group from scaling.
+	hasShrunk := n < len(recent) && recent[len(recent)-1-n].Instances > instances
+	if age := now.Sub(newest); !hasShrunk && age >= atLeast && age <= atMost {
+		return age
+	}
+	return atLeast
 }
 
 // The stored form of a day: a version, and for each sample and group instances, load,

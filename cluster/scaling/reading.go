@@ -49,6 +49,7 @@ type Reading struct {
 	Latency   time.Duration // mean latency in the last minute
 	Queue     int           // units of work that wait for CPU
 	Memory    float64       // instances' worth of memory in use
+	Newest    time.Time     // when the last of the instances started
 }
 
 // Use sets the loads from beats, which are newest first.

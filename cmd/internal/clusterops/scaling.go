@@ -105,6 +105,9 @@ func sumReadings(
 		}
 		pulses = append(pulses, p)
 		r.Memory += w.GetMemory()
+		if started := d.GetStarted(); started != nil && started.AsTime().After(r.Newest) {
+			r.Newest = started.AsTime()
+		}
 		if calls == nil {
 			continue
 		}
@@ -156,7 +159,7 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 					state.Now.Queue -= seen.offloadable
 				}
 			}
-			state.Since = scaling.Unchanged(state.Recent, r.Instances)
+			state.Since = scaling.Unchanged(state.Recent, r.Instances, r.Newest, now)
 			if size.GetUnchangedFor() != nil {
 				state.Since = size.GetUnchangedFor().AsDuration()
 			}

@@ -2,7 +2,6 @@ package clusterops
 
 import (
 	"cmp"
-	"math"
 	"time"
 
 	"granary.dev/granary/cluster/scaling"
@@ -34,7 +33,6 @@ func (s survey) workerState(size *v1.ScalingSize, now time.Time) scaling.State {
 	state := scaling.State{
 		Group:     scaling.Workers,
 		Instances: cmp.Or(int(size.GetInstances()), len(s.workers)),
-		Since:     math.MaxInt64,
 		Least:     int(size.GetMinInstances()),
 		Most:      int(size.GetMaxInstances()),
 		Now:       sumReadings(s.workers, nil, nil),
@@ -45,10 +43,10 @@ func (s survey) workerState(size *v1.ScalingSize, now time.Time) scaling.State {
 	busy := 0.
 	for _, d := range s.workers {
 		busy += d.GetWork().GetSlotUse()
-		state.Since = min(state.Since, now.Sub(d.GetStarted().AsTime()))
 	}
 	state.Now.Load = max(state.Now.Load, busy)
 
+	state.Since = now.Sub(state.Now.Newest)
 	if size.GetUnchangedFor() != nil {
 		state.Since = size.GetUnchangedFor().AsDuration()
 	}
