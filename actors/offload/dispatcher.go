@@ -299,9 +299,15 @@ type Stats struct {
 	Sent    int64 // that other nodes have completed for this one
 	Retried int64 // that failed or were lost on another node
 	Served  int64 // that this node has completed for others
+	Serving int64 // that it has in progress for others
 }
 
 // Stats reads the counters.
 func (d *Dispatcher) Stats() Stats {
-	return Stats{Sent: d.sent.Load(), Retried: d.retried.Load(), Served: d.server.served.Load()}
+	return Stats{
+		Sent:    d.sent.Load(),
+		Retried: d.retried.Load(),
+		Served:  d.server.served.Load(),
+		Serving: int64(d.server.load()),
+	}
 }

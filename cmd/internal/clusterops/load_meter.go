@@ -75,7 +75,9 @@ func (w *LoadMeter) sample(now time.Time) {
 // report returns the node's load for its status.
 func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
 	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
-	out.SlotUse = min(1, float64(s.Slots.InUse)/float64(runtime.GOMAXPROCS(0)))
+
+	// A scan that waits for the OCR service has no slot, but removing its worker would lose its pages.
+	out.SlotUse = min(1, float64(max(s.Slots.InUse, s.Steps.Serving))/float64(runtime.GOMAXPROCS(0)))
 
 	w.mu.Lock()
 	defer w.mu.Unlock()

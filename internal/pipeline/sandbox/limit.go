@@ -104,17 +104,28 @@ func (l *workerLimit) update(change func()) {
 		next.granted <- struct{}{}
 	}
 
-	for len(l.forWorker) > 0 && l.hasFreeWorker() {
-		next := l.forWorker[0]
+	for next := l.nextForWorker(); next != nil; next = l.nextForWorker() {
 		l.forWorker = without(l.forWorker, next)
 		l.workers = append(l.workers, next)
 		next.granted <- struct{}{}
 	}
 }
 
-func (l *workerLimit) hasFreeWorker() bool {
+// nextForWorker returns the first waiter that may have a worker now, or nil.
+func (l *workerLimit) nextForWorker() *claim {
+	if len(l.workers) > l.size {
+		return nil
+	}
+
 	endsSoon := func(c *claim) bool { return !c.hasTurn }
-	return len(l.workers) < l.size || !slices.ContainsFunc(l.workers, endsSoon)
+	isFree := len(l.workers) < l.size || !slices.ContainsFunc(l.workers, endsSoon)
+	for _, c := range l.forWorker {
+		// A scan takes over the worker of the one whose turn it has got, even if the spare worker is busy.
+		if isFree || c.hasTurn {
+			return c
+		}
+	}
+	return nil
 }
 
 // nextForTurn returns the first waiter among the tenants with the fewest turns. There must be one.

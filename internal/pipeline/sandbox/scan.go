@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// A job that finds no free turn may still begin pictures for spareTime, or for contendedSpareTime if others wait
-	// for its worker, and each may take spareCallTime. So a receipt or a report with a chart needs no turn.
-	spareTime          = 20 * time.Second
-	contendedSpareTime = 2 * time.Second
-	spareCallTime      = 15 * time.Second
+	// A job that finds no free turn may still begin pictures for spareTime, and each may take spareCallTime. So a
+	// receipt or a report with a chart needs no turn. If others wait for its worker, it stops after sparePictures.
+	spareTime     = 20 * time.Second
+	spareCallTime = 15 * time.Second
+	sparePictures = 2
 
 	// A turn lasts for minTurn, and for turnPerReplay times as long as the job took to get back to where it was
 	// suspended. That bounds the share of the work that is repeated.
@@ -106,11 +106,8 @@ func (s *scan) hasHadItsTurn() bool {
 }
 
 func (s *scan) readOutOfTurn(job context.Context, p parse.Picture) ([]parse.Recognized, error) {
-	allowed := spareTime
-	if s.claim.limit.isContended() {
-		allowed = contendedSpareTime
-	}
-	if time.Since(s.caughtUp) >= allowed || s.claim.tenantHasScans() {
+	isInTheWay := s.position >= sparePictures && s.claim.limit.isContended()
+	if isInTheWay || time.Since(s.caughtUp) >= spareTime || s.claim.tenantHasScans() {
 		return nil, errSuspended
 	}
 

@@ -155,6 +155,25 @@ func TestTheScansOfALoneTenantAreNeverSuspended_B6(t *testing.T) {
 	})
 }
 
+func TestAChangeOfTurnsDoesNotSuspendAShortScan_B6(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := simulate(t, 1, true)
+		var all sync.WaitGroup
+		for _, tenant := range []string{"a", "b", "c"} {
+			all.Go(func() { p.process(t.Context(), tenant, 300) })
+		}
+		time.Sleep(time.Minute)
+
+		const pages = 10
+		for range 10 {
+			if took := p.process(t.Context(), "quiet", pages); took > (pages+1)*(simulatedDraw+simulatedOCR) {
+				t.Errorf("%d pages took %v", pages, took)
+			}
+		}
+		all.Wait()
+	})
+}
+
 func TestCanceledScansLeaveNothing_B6(t *testing.T) {
 	forEachPool(t, func(t *testing.T, p *simulatedPool) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
