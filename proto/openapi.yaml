@@ -16832,6 +16832,9 @@ components:
           type: array
           items:
             type: string
+        scimAttributes:
+          description: What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
+          type: string
     MemberIdentity:
       description: A member's account at an identity provider.
       type: object

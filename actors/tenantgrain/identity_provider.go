@@ -32,7 +32,11 @@ func (p *singleSignOn) setProvider(c grain.Call, h *nodev1.Header, op *nodev1.Te
 	p.execute(c, h, command{
 		rule: func() (unlinked []kb.Event, _ error) {
 			unlinked, waiting = sso.RelinkFor(provider, h.GetPrincipal(), p.cfg.Now())
-			return append(sso.SetIdentityProvider(provider, p.cfg.Now()), unlinked...), nil
+			events := append(sso.SetIdentityProvider(provider, p.cfg.Now()), unlinked...)
+			if len(events) == 0 {
+				return nil, nil
+			}
+			return events, sso.CheckWayBack(h.GetPrincipal(), p.cfg.Now())
 		},
 		reply: func() *nodev1.TenantReply {
 			stored := wire.IdentityProviderProto(sso.IdentityProvider())

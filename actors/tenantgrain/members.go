@@ -146,9 +146,11 @@ func (p *membership) resetPassword(c grain.Call, h *nodev1.Header, op *nodev1.Te
 func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteMember) {
 	var remaining []tenant.APIKey
 	var endingLinks int
+	var waysBack []string
 	removed := doneReply()
 	rule := func(m tenant.Member) ([]kb.Event, error) {
 		endingLinks = p.tenant.Members().CountInvitationsBy(m.Subject(), p.cfg.Now())
+		waysBack = p.describeWaysBack(m)
 		removed.RemovedSubjects = p.tenant.Members().SubjectsOf(m.Email)
 
 		events, keys := p.tenant.Members().RemoveMember(m), p.tenant.Members().KeysOfMember(m.Email)
@@ -167,7 +169,7 @@ func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 		rule:  p.withMember(op.DeleteMember.GetName(), rule),
 		reply: func() *nodev1.TenantReply { return removed },
 		warn: func([]kb.Event) []string {
-			return append(describeRemainingKeys(remaining), describeEndingLinks(endingLinks)...)
+			return slices.Concat(describeRemainingKeys(remaining), describeEndingLinks(endingLinks), waysBack)
 		},
 	})
 }
@@ -187,7 +189,13 @@ func (p *membership) repeatRevocation(c grain.Call, h *nodev1.Header, op *nodev1
 }
 
 func (p *membership) get(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_GetMember) {
-	p.answer(c, p.memberReply(op.GetMember.GetName()))
+	reply := p.memberReply(op.GetMember.GetName())
+
+	// The replies of writes are stored for retries, and must not outlast an erasure with a profile in them.
+	if m, err := p.tenant.Members().Named(op.GetMember.GetName()); err == nil {
+		reply.GetMember().GetMember().ScimAttributes = p.tenant.SCIM().UserOf(m).Attributes
+	}
+	p.answer(c, reply)
 }
 
 func (p *membership) list(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_ListMembers) {

@@ -8,7 +8,11 @@ import (
 )
 
 func (p *membership) getPolicy(c grain.Call, _ *nodev1.Header, _ *nodev1.TenantCall_GetSignInPolicy) {
-	p.answer(c, p.policyReply())
+	reply := p.policyReply()
+	if sso := reply.GetSignInPolicy().GetSso(); len(sso.GetExemptMembers()) > 0 { // they may have lost their password
+		reply.Warnings = p.describeLockout(sso)
+	}
+	p.answer(c, reply)
 }
 
 func (p *membership) updatePolicy(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UpdateSignInPolicy) {
@@ -29,14 +33,17 @@ func (p *membership) updatePolicy(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 			return append(events, required...), err
 		},
 		reply: p.policyReply,
-		warn: func([]kb.Event) []string {
-			if !sso.GetRequired() || p.tenant.SSO().HasEmergencyAdmin(sso.GetExemptMembers(), p.cfg.Now()) {
-				return nil
-			}
-			return warningf("No admin with a password is exempt. If single sign-on fails, you need an admin API key, " +
-				"or a token from the server's operator.")
-		},
+		warn:  func([]kb.Event) []string { return p.describeLockout(sso) },
 	})
+}
+
+// describeLockout warns if no admin could sign in without the provider.
+func (p *membership) describeLockout(sso *granaryv1.SsoPolicy) []string {
+	if !sso.GetRequired() || p.tenant.SSO().HasEmergencyAdmin(sso.GetExemptMembers(), p.cfg.Now()) {
+		return nil
+	}
+	return warningf("No admin with a password is exempt. If single sign-on fails, you need an admin API key, " +
+		"or a token from the server's operator.")
 }
 
 func (p *membership) policyReply() *nodev1.TenantReply {

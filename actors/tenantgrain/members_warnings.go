@@ -85,3 +85,23 @@ func describeEndingLinks(count int) []string {
 		count,
 	)
 }
+
+// describeWaysBack names the access that a member's accounts at providers have after the member's removal.
+func (p *membership) describeWaysBack(m tenant.Member) (warnings []string) {
+	if p.tenant.SSO().MayReturn(m) {
+		warnings = warningf("Until the identity provider disables %s, they may sign in as a new member, "+
+			"outside the groups that rules deny them.", m.Email)
+	}
+
+	removal := p.tenant.Members().RemoveMember(m)
+	for _, subject := range m.TokenSubjects {
+		isUnbound := slices.ContainsFunc(removal, func(e kb.Event) bool {
+			unbound, ok := e.(*tenant.RoleUnbound)
+			return ok && unbound.Binding.Subject == subject
+		})
+		if !isUnbound && len(p.tenant.GrantsOf(subject)) > 0 {
+			warnings = append(warnings, fmt.Sprintf("The subject %q of their tokens keeps its roles until you run granary role revoke.", subject))
+		}
+	}
+	return warnings
+}

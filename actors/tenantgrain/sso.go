@@ -109,7 +109,13 @@ func (p *singleSignOn) relink(c grain.Call, h *nodev1.Header, op *nodev1.TenantC
 		reply: func() *nodev1.TenantReply {
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Relinked{Relinked: out}}
 		},
-		warn: warnIfUnmatched("Nothing was changed: there is no link to an account."),
+		warn: func(events []kb.Event) []string {
+			if len(events) == 0 {
+				return warningf("Nothing was changed: there is no link to an account.")
+			}
+			return warningf("This change may widen access: a rule that denies a group of an old account stops applying " +
+				"unless the new account has that group too.")
+		},
 	})
 }
 

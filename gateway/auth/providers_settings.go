@@ -89,7 +89,7 @@ func (p *Providers) Discover(
 			"The identity provider's discovery document or keys cannot be read: %.600s.",
 			strings.TrimPrefix(p.explain(err), ErrKeySet.Error()+": "))
 	}
-	return endpoints, nil
+	return endpoints, p.checkSecret(ctx, provider, endpoints.GetToken())
 }
 
 func (p *Providers) checkSettings(tenant string, provider *v1.IdentityProvider) error {

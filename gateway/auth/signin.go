@@ -12,6 +12,7 @@ import (
 	"golang.org/x/oauth2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -100,6 +101,28 @@ func (p *Providers) Recheck(
 		return &nodev1.Confirmation{RefreshToken: refreshTokenOf(tokens)}, err
 	}
 	return person.Confirmation, nil
+}
+
+// checkSecret redeems a made-up code, to learn whether the provider rejects the client. A wrong secret would stop every
+// session. Any other response passes, since some providers look at the code first.
+func (p *Providers) checkSecret(ctx context.Context, provider *v1.IdentityProvider, tokenURL string) error {
+	if provider.GetClientSecret() == "" {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, p.client), fetchTime)
+	defer cancel()
+
+	client := clientOf("", provider, "")
+	client.Endpoint.TokenURL = tokenURL
+	_, err := requestTokens(client, func(c *oauth2.Config) (*oauth2.Token, error) {
+		return c.Exchange(ctx, "granary-checks-its-client-secret")
+	})
+	if errorCodeOf(err) == "invalid_client" {
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonProviderInvalid,
+			"The identity provider rejects this client id or secret (invalid_client).")
+	}
+	return nil
 }
 
 // grantEnded lists the errors after which only a new sign-in helps. An expired client secret is not among them, because

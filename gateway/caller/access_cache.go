@@ -59,7 +59,7 @@ type accessKey struct {
 	tenant, key, subject string
 	email                string // with subject: its verified address
 	identity             string // with subject: what its provider states, encoded
-	member               string // with subject: the id of the member who created a scoped token
+	member               string // the id of the member who created a scoped token, or who has the principals
 	session              string // the digest of a session token that a server issued
 	app                  string // the id in an app's token that a server issued
 	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]

@@ -96,6 +96,7 @@ func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Re
 		tenant:     p.Tenant,
 		principals: strings.Join(principals, principalSeparator),
 		deniedAs:   strings.Join(deniedAs, principalSeparator),
+		member:     p.Person.GetMemberId(), // the next holder of an address must not get this entry
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:

@@ -18,7 +18,7 @@ import (
 	"connectrpc.com/connect/v2"
 )
 
-// Header, with the value "cookie", asks a method that starts a session for the cookie.
+// Header asks a method that starts a session for the cookie, if it has the value "cookie".
 const Header = "Granary-Session"
 
 const (

@@ -297,7 +297,9 @@ func TestATestSignInSavesNothingAndANewProviderNeedsARelink_M9(t *testing.T) {
 	before.DisplayName = "Example"
 	mustSetProvider(t, c.Clients, before)
 	awaitCaller(t, c.URL, session)
-	before.Issuer = c.idp.Issuer
+	before.ClientSecret = "wrong"
+	expectReason(t, "a wrong secret", setProvider(t, c.Clients, before), apierror.ReasonProviderInvalid)
+	before.Issuer, before.ClientSecret = c.idp.Issuer, ""
 	expectReason(t, "the secret for another issuer", setProvider(t, c.Clients, before), apierror.ReasonProviderInvalid)
 
 	c.save()

@@ -34,6 +34,8 @@ type Member struct {
 	EmailSet      time.Time `json:"email_set,omitzero"`      // when the address last changed
 
 	Identities []Identity `json:"identities,omitempty"` // at most one for each provider
+	// FormerSCIMUser is the provider's name for the member's user, once it has deleted that.
+	FormerSCIMUser string `json:"former_scim_user,omitempty"`
 
 	Deactivated     bool      `json:"deactivated,omitempty"`
 	DeactivationSet time.Time `json:"deactivation_set,omitzero"` // when Deactivated last changed

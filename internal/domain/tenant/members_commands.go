@@ -148,8 +148,15 @@ func (ms *Members) RemoveMember(m Member) []kb.Event {
 		removed.Subjects = subjects
 	}
 
+	// Without a preset, the account's subject is also a user of its own, whose roles release 0.6.0 left alone.
+	var ofAccount []kb.Event
+	if i, _ := m.ownIdentity(); ms.owner.sso.hasPreset() && slices.Contains(m.TokenSubjects, i.Subject) {
+		ofAccount = append(ms.unbindExcept(i.Subject, nil), ms.leaveAllGroups(i.Subject)...)
+	}
+
 	return slices.Concat(
 		[]kb.Event{removed},
+		ofAccount,
 		ms.unbindExcept(m.Email, nil),
 		ms.leaveAllGroups(m.Email),
 		ms.owner.scim.leaveGroups(m),

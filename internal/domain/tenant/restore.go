@@ -92,6 +92,7 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	}
 	t.members.followAddresses(&present.members)
 	t.members.keepRevoked(&present.members, withhold)
+	t.scim.keepPresent(&present.scim, withhold)
 	for i, k := range t.keys {
 		if now, found := present.Key(k.ID); found {
 			t.keys[i].Public = now.Public // its limits may have been tightened

@@ -206,6 +206,10 @@ func (s *SCIM) store(r SCIMResource) {
 
 func (s *SCIM) drop(id string) {
 	user, _ := s.Find(false, id)
+	if m, isMember := s.owner.members.FindID(user.MemberID); isMember {
+		s.owner.members.change(m.Email, func(m *Member) { m.FormerSCIMUser = user.key() })
+	}
+
 	delete(s.userOf, user.MemberID)
 	s.users = remove(s.users, id, scimID)
 	s.groups = remove(s.groups, id, scimID)
@@ -219,4 +223,30 @@ func (s *SCIM) restoreEvents() (events []kb.Event) {
 		}
 	}
 	return events
+}
+
+// keepPresent gives a backup the present users and groups, since the provider sends only what changes from now on. The
+// members whom it has added or somebody has deactivated since come along, or a sign-in would add them as new ones.
+func (s *SCIM) keepPresent(present *SCIM, withhold func(name string) bool) {
+	isSame := func(a, b SCIMResource) bool { return a.ID == b.ID && a.Version == b.Version }
+	hasChanged := !slices.EqualFunc(s.users, present.users, isSame) || !slices.EqualFunc(s.groups, present.groups, isSame)
+	if hasChanged && withhold("scim") {
+		s.users, s.groups, s.userOf = present.users, present.groups, present.userOf
+	}
+
+	members := &s.owner.members
+	for _, m := range present.owner.members.list {
+		_, isKnown := members.FindID(m.ID)
+		_, isTaken := members.Find(m.Email)
+		if isKnown || isTaken || members.hasSubject(m.Subject()) || !m.Deactivated && !s.IsProvisioned(m) {
+			continue
+		}
+
+		members.put(m)
+		for _, b := range present.owner.Bindings(m.Email) {
+			if s.owner.checkGrant(b.Grant) == nil {
+				s.owner.applyAccess(&RoleBound{Binding: b})
+			}
+		}
+	}
 }

@@ -40,10 +40,13 @@ func (s *SCIM) putGroup(r SCIMResource, add, remove []string) ([]kb.Event, error
 	}
 
 	for _, name := range r.names() {
-		// A group that had the name before gives it up, except in deny lists.
+		// A group that had the name before gives it up, except in deny lists. So does one that an import or a restore has
+		// left without its resource, whose members nobody would maintain.
 		var predecessors []string
 		for _, p := range s.owner.groups.members[name] {
-			if other, found := s.groupNamedBy(p); found && other.ID != r.ID && !slices.Contains(other.names(), name) {
+			other, _ := s.groupNamedBy(p)
+			isProvisioned := strings.HasPrefix(p, kb.GroupPrefix+SCIMGroups)
+			if isProvisioned && p != r.principal() && !slices.Contains(other.names(), name) {
 				predecessors = append(predecessors, p)
 			}
 		}

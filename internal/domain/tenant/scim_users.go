@@ -3,14 +3,50 @@ package tenant
 import (
 	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 )
 
 // IsProvisioned reports whether the identity provider maintains a member.
 func (s *SCIM) IsProvisioned(m Member) bool { return s.userOf[m.ID] != "" }
+
+// UserOf returns a member's user, or the zero value.
+func (s *SCIM) UserOf(m Member) SCIMResource {
+	user, _ := s.Find(false, s.userOf[m.ID])
+	return user
+}
+
+// memberWithLogin looks up a member by their userName. At Entra ID, that may be the only address that a sign-in states.
+func (s *SCIM) memberWithLogin(email string) (Member, bool) {
+	at := slices.IndexFunc(s.users, func(r SCIMResource) bool { return principal.SameUser(r.Name, email) })
+	if at < 0 {
+		return Member{}, false
+	}
+	return s.owner.members.FindID(s.users[at].MemberID)
+}
+
+// key is what the provider knows a user by.
+func (r SCIMResource) key() string { return cmp.Or(r.ExternalID, r.Name) }
+
+// findUnprovisioned returns the member whom a new user describes, by their address or their userName.
+func (s *SCIM) findUnprovisioned(r SCIMResource) (Member, bool) {
+	for _, address := range []string{r.Email, NormalizeEmail(r.Name)} {
+		m, found := s.owner.members.Find(address)
+
+		// Entra ID can give a newcomer a leaver's key. The link to the leaver's account then keeps the newcomer out.
+		account, _ := m.ownIdentity()
+		isReturning := m.FormerSCIMUser == r.key() && account.isLinked()
+		if found && !s.IsProvisioned(m) && (!m.Deactivated || isReturning) {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
 
 // putUser decides what a new or changed user does to the members. It returns the id of the user's member.
 func (s *SCIM) putUser(
@@ -28,9 +64,14 @@ func (s *SCIM) putUser(
 		events, isMember = s.leaveGroups(m), false
 	}
 
+	isArriving := !isMember || before.Inactive
+	if !isMember {
+		m, isMember = s.findUnprovisioned(r)
+	}
+
 	// Only what the provider changes is applied, so that it does not undo an admin's change. Nothing about an address may
 	// hold up a deactivation.
-	wantsAddress := r.Email != "" && (!isMember || !r.Inactive && (before.Inactive || r.Email != before.Email))
+	wantsAddress := r.Email != "" && (!isMember || !r.Inactive && (isArriving || r.Email != before.Email))
 	holder, isHeld := members.Find(r.Email)
 
 	switch {
@@ -41,8 +82,6 @@ func (s *SCIM) putUser(
 		events = append(events, vacated)
 		members = &s.owner.cloneAccess().members
 		members.apply(vacated)
-	case !isMember && !s.IsProvisioned(holder):
-		m, isMember = holder, true
 	default:
 		return "", nil, addressTakenError(r.Email)
 	}
@@ -55,7 +94,7 @@ func (s *SCIM) putUser(
 	switch {
 	case r.Inactive:
 		events = append(events, m.offboard(now)...)
-	case before.Inactive:
+	case isArriving:
 		events = append(events, m.SetDeactivated(false, now)...)
 	}
 	if !wantsAddress {
@@ -70,7 +109,7 @@ func (s *SCIM) putUser(
 func (s *SCIM) addMember(by Admin, to *Members, r SCIMResource, id string, now time.Time) ([]kb.Event, error) {
 	m := Member{
 		ID:          id,
-		Email:       cmp.Or(r.Email, invalidAddress("no-address@scim", id)),
+		Email:       cmp.Or(r.Email, invalidAddress(r.Name, id)),
 		Created:     now,
 		Deactivated: r.Inactive,
 	}
@@ -82,9 +121,12 @@ func (s *SCIM) addMember(by Admin, to *Members, r SCIMResource, id string, now t
 	return to.AddMember(by, m, grants, nil)
 }
 
-// invalidAddress returns an address of one member in the top-level domain that RFC 2606 reserves.
-func invalidAddress(email, memberID string) string {
-	return strings.ToLower(fmt.Sprintf("%.230s.%.10s.invalid", email, memberID))
+var notInAddress = regexp.MustCompile(`[^\w.]+`)
+
+// invalidAddress returns an address of one member in the top-level domain that RFC 2606 reserves. An admin recognizes
+// the name in it.
+func invalidAddress(name, memberID string) string {
+	return strings.ToLower(fmt.Sprintf("%.230s@%.10s.invalid", notInAddress.ReplaceAllString(name, "-"), memberID))
 }
 
 // offboard decides to deactivate a member and to end their password, because the provider may later activate their user

@@ -105,3 +105,11 @@ func (s *SSO) Confirmed(m Member, now time.Time) (Identity, bool) {
 	}
 	return m.ownIdentity()
 }
+
+func (s *SSO) hasPreset() bool { return s.provider != nil && s.provider.Preset != "" }
+
+// MayReturn reports whether a sign-in could add a member again after their removal, as far as the tenant knows.
+func (s *SSO) MayReturn(m Member) bool {
+	user := s.owner.scim.UserOf(m)
+	return s.hasPreset() && (user.ID != "" && !user.Inactive || !m.confirmation().Time.IsZero())
+}

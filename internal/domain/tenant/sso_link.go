@@ -28,10 +28,15 @@ func (s *SSO) Match(i Identity) (match Match) {
 		return stored.isLinked()
 	}
 
+	named, isNamed := members.Find(i.Email)
+	if !isNamed && i.Own && i.Email != "" {
+		named, isNamed = s.owner.scim.memberWithLogin(i.Email)
+	}
+
 	if m, found := members.Find(members.index[i.key()]); found {
 		match = Match{Member: m, Found: true}
-	} else if m, found := members.Find(i.Email); found && !hasAccount(m) {
-		match = Match{Member: m, Found: true}
+	} else if isNamed && !hasAccount(named) {
+		match = Match{Member: named, Found: true}
 	}
 
 	isAnothers := func(address string) bool {
@@ -43,8 +48,8 @@ func (s *SSO) Match(i Identity) (match Match) {
 	if i.Email == "" {
 		match.ForeignAddress = slices.ContainsFunc(i.Addresses, isAnothers)
 	} else if i.Email != match.Member.Email {
-		_, isMember := members.Find(i.Email)
-		match.ForeignAddress = isMember || slices.Contains(match.Member.FormerEmails, i.Email)
+		isAnothersName := isNamed && named.ID != match.Member.ID
+		match.ForeignAddress = isAnothersName || slices.Contains(match.Member.FormerEmails, i.Email)
 	}
 	return match
 }
@@ -54,7 +59,7 @@ func (s *SSO) Match(i Identity) (match Match) {
 // Member is set all the same.
 func (s *SSO) MatchToken(i Identity) Match {
 	match := s.Match(i)
-	hasPreset := i.Own && s.provider != nil && s.provider.Preset != ""
+	hasPreset := i.Own && s.hasPreset()
 	match.Found = match.Found && (hasPreset || i.Email != "")
 	return match
 }

@@ -96,6 +96,17 @@ func (s *SSO) HasEmergencyAdmin(names []string, now time.Time) bool {
 	})
 }
 
+// CheckWayBack rejects a member's change of the provider if a mistake in it would leave no admin able to sign in.
+func (s *SSO) CheckWayBack(caller string, now time.Time) error {
+	_, isMember := s.owner.members.Find(s.owner.members.AddressOf(caller))
+	if !isMember || !s.policy.Required || s.HasEmergencyAdmin(s.ExemptMembers(), now) {
+		return nil
+	}
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSORequired,
+		"Single sign-on is required, so a mistake in these settings would lock you out. "+
+			"Exempt an admin who has a password, or make the change with an admin API key.")
+}
+
 func (s *SSO) applyPolicy(policy SSOPolicy) {
 	s.policy = policy
 	for _, m := range s.owner.members.list {

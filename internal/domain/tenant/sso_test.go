@@ -133,3 +133,18 @@ func TestAnAdminWhoHasUsedSingleSignOnCountsAsOne_M9(t *testing.T) {
 		t.Errorf("invited: %v; signed in: %v; deactivated: %v", before, signedIn, leave())
 	}
 }
+
+func TestARemovalEndsTheRolesOfTheAccountAndAnAdminKeepsAWayBack_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	tm.apply(tm.tenant.Bind(adminNamed("root").Grants, Binding{Subject: "u1", Grant: Grant{Role: RoleAdmin}}))
+	tm.apply(tm.signOn("u1", adaEmail))
+	tm.apply(tm.tenant.SSO().SetPolicy(adminNamed(adaEmail), true, nil, tm.now))
+	if tm.tenant.SSO().CheckWayBack(adaEmail, tm.now) == nil || tm.tenant.SSO().CheckWayBack("key:k", tm.now) != nil {
+		t.Error("want only a key to change the provider")
+	}
+
+	tm.apply(tm.tenant.Members().RemoveMember(tm.member(adaEmail)), nil)
+	if left := tm.tenant.Bindings(""); len(left) > 0 {
+		t.Errorf("left: %v", left)
+	}
+}

@@ -41,9 +41,10 @@ func newUserExportCmd(a *cmdutil.App) *cobra.Command {
 
 func newUserEraseCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "erase USER",
-		Short:   "Erase an end user's feedback and stored conversations, with a receipt",
-		Long:    `Groups, roles and access rules that name the user are not changed, and neither is the audit log.`,
+		Use:   "erase USER",
+		Short: "Erase an end user's feedback and stored conversations, with a receipt",
+		Long: `A member is removed too, with their roles and groups. Those of any other user are not changed, and
+neither are access rules or the audit log.`,
 		Example: "  granary user erase u17 --yes",
 		Args:    cmdutil.ExactArgs("USER"),
 	}

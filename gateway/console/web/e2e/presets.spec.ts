@@ -66,7 +66,7 @@ for (const [preset, tier] of Object.entries({ entra: "", google: " @long", okta:
     await testSignIn(`would sign in as the new member ${email}`);
     await checkAppearance(page, "access-sso-test");
     await button(page, "Check and save").click();
-    await expect(page.getByText(`Your users can sign in at ${idp.issuer}.`)).toBeVisible();
+    await expect(page.getByText(`Your users sign in with their account at ${idp.issuer}.`)).toBeVisible();
     await button(page, "Sign out").click();
 
     await page.goto(`${server.url}/console/?tenant=${preset}`);

@@ -74,7 +74,7 @@ test("M8: an admin sets the provider, and a user signs in there and returns to t
 
   await page.getByLabel("Issuer URL").fill(idp.url);
   await page.getByRole("button", { name: "Check and save" }).click();
-  await expect(page.getByText(`Your users can sign in at ${idp.url}.`)).toBeVisible();
+  await expect(page.getByText(`Your users sign in with their account at ${idp.url}.`)).toBeVisible();
   await checkAppearance(page, "access-sso");
   await page.getByRole("button", { name: "Sign out" }).click();
 

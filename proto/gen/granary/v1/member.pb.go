@@ -63,8 +63,10 @@ type Member struct {
 	Provisioned bool `protobuf:"varint,25,opt,name=provisioned,proto3" json:"provisioned,omitempty"`
 	// The names of the groups into which it has put them directly.
 	ProvisionedGroups []string `protobuf:"bytes,26,rep,name=provisioned_groups,json=provisionedGroups,proto3" json:"provisioned_groups,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
+	ScimAttributes string `protobuf:"bytes,27,opt,name=scim_attributes,json=scimAttributes,proto3" json:"scim_attributes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -214,6 +216,13 @@ func (x *Member) GetProvisionedGroups() []string {
 		return x.ProvisionedGroups
 	}
 	return nil
+}
+
+func (x *Member) GetScimAttributes() string {
+	if x != nil {
+		return x.ScimAttributes
+	}
+	return ""
 }
 
 // A member's account at an identity provider.
@@ -3195,7 +3204,7 @@ var File_granary_v1_member_proto protoreflect.FileDescriptor
 const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/member.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xc9\x05\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xf2\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12/\n" +
@@ -3217,7 +3226,8 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\rformer_emails\x18\x17 \x03(\tR\fformerEmails\x12 \n" +
 	"\vdeactivated\x18\x18 \x01(\bR\vdeactivated\x12 \n" +
 	"\vprovisioned\x18\x19 \x01(\bR\vprovisioned\x12-\n" +
-	"\x12provisioned_groups\x18\x1a \x03(\tR\x11provisionedGroups\"\xda\x01\n" +
+	"\x12provisioned_groups\x18\x1a \x03(\tR\x11provisionedGroups\x12'\n" +
+	"\x0fscim_attributes\x18\x1b \x01(\tR\x0escimAttributes\"\xda\x01\n" +
 	"\x0eMemberIdentity\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +

@@ -47,6 +47,8 @@ class Member(Message):
     provisioned: bool = False
     # The names of the groups into which it has put them directly.
     provisioned_groups: list[str] = []
+    # What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
+    scim_attributes: str = ""
 
 
 class MemberIdentity(Message):

@@ -12,6 +12,8 @@ export function MemberAccount({ member }: { member: Member }): ReactNode {
   const { open } = useDialog();
   const facts = [
     ...member.identities.map(describeIdentity),
+    member.email.endsWith(".invalid") &&
+      "The address is a placeholder: they had none, or theirs has passed to somebody else.",
     member.provisioned && "The identity provider maintains them with SCIM.",
     member.subject !== member.email && `The audit log names them ${member.subject}.`,
     member.apiKeys.length > 0 && `They created these API keys: ${member.apiKeys.map(idOf).join(", ")}.`,
@@ -56,9 +58,11 @@ export function isLinked({ identities }: Member): boolean {
 }
 
 function describeIdentity({ issuer, subject, groups, groupsIncomplete, roles }: MemberIdentity): string {
-  const link = subject ? `They are ${subject} at ${issuer}.` : `They were unlinked from ${issuer}.`;
+  const link = subject
+    ? `They are linked to the account ${subject} at ${issuer}. Relink them if they have got a new one.`
+    : `They were unlinked from ${issuer}.`;
   const stated = [...groups, ...(groupsIncomplete ? ["some that it left out"] : [])];
-  return `${link} Roles from there: ${roles.join(", ") || "none"}. Groups: ${stated.join(", ") || "none"}.`;
+  return `${link} Roles in its sign-in: ${roles.join(", ") || "none"}. Groups in its sign-in: ${stated.join(", ") || "none"}.`;
 }
 
 export function Deactivate({ member: { name, email, deactivated } }: { member: Member }): ReactNode {

@@ -57,6 +57,8 @@ export function Members(): ReactNode {
   const hasPasswords = Boolean(methods?.passwords);
   const provider = useCallQuery(IdentityProviderService.method.getIdentityProvider, {}).data?.identityProvider;
   const hasSingleSignOn = Boolean(provider ?? methods?.issuers.some(({ operator }) => !operator));
+  const sso = useCallQuery(MemberService.method.getSignInPolicy, {}).data?.policy?.sso;
+  const mayUsePassword = (email: string) => hasPasswords && (!sso?.required || sso.exemptMembers.includes(email));
   const chosen = list.data?.members.find(({ email }) => email === about);
 
   return (
@@ -91,11 +93,13 @@ export function Members(): ReactNode {
             rows={members}
             keyOf={(member) => member.name}
             columns={columns}
-            actions={({ email }) => (
+            actions={({ email, deactivated }) => (
               <>
                 <RowAction verb="Edit" of={email} onClick={() => open("edit", email)} />
                 <RowAction verb="Manage" of={email} onClick={() => open("account", email)} />
-                {hasPasswords && <RowAction verb="New link" of={email} onClick={() => open("reset", email)} />}
+                {mayUsePassword(email) && !deactivated && (
+                  <RowAction verb="New link" of={email} onClick={() => open("reset", email)} />
+                )}
                 <RowAction verb="Remove" of={email} onClick={() => open("remove", email)} />
               </>
             )}
@@ -154,6 +158,9 @@ function Status({ member }: { member: Member }): ReactNode {
         </Subtext>
       </>
     );
+  }
+  if (member.provisioned) {
+    return <Badge color="blue">provisioned</Badge>;
   }
   return (
     <>

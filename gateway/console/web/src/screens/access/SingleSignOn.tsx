@@ -76,7 +76,7 @@ function describe({ identityProvider, forbidden }: GetIdentityProviderResponse):
     return "This tenant has no identity provider of its own.";
   }
   return identityProvider.clientId
-    ? `Your users can sign in at ${identityProvider.issuer}.`
+    ? `Your users sign in with their account at ${identityProvider.issuer}.`
     : `The API accepts the tokens of ${identityProvider.issuer}. To sign in to the console with it, add a client ID.`;
 }
 
