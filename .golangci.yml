@@ -61,7 +61,7 @@ linters:
         parse-pdf:
           files: ["**/pipeline/parse/pdf/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/internal/pipeline/parse/pdf/tables, granary.dev/granary/internal/pipeline/parse/locate, granary.dev/granary/internal/pipeline/parse/imaging, granary.dev/granary/internal/pipeline/parse/core]
+          allow: [granary.dev/granary/internal/pipeline/parse/pdf/tables, granary.dev/granary/internal/pipeline/parse/locate, granary.dev/granary/internal/pipeline/parse/imaging, granary.dev/granary/internal/pipeline/parse/textdetect, granary.dev/granary/internal/pipeline/parse/core]
           deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
         parse-htmldoc:
           files: ["**/pipeline/parse/htmldoc/*.go", "!$test"]

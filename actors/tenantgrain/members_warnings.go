@@ -100,7 +100,13 @@ func (p *membership) describeWaysBack(m tenant.Member) (warnings []string) {
 			return ok && unbound.Binding.Subject == subject
 		})
 		if !isUnbound && len(p.tenant.GrantsOf(subject)) > 0 {
-			warnings = append(warnings, fmt.Sprintf("The subject %q of their tokens keeps its roles until you run granary role revoke.", subject))
+			warnings = append(
+				warnings,
+				fmt.Sprintf(
+					"The subject %q of their tokens keeps its roles until you run granary role revoke.",
+					subject,
+				),
+			)
 		}
 	}
 	return warnings

@@ -113,8 +113,10 @@ func (p *singleSignOn) relink(c grain.Call, h *nodev1.Header, op *nodev1.TenantC
 			if len(events) == 0 {
 				return warningf("Nothing was changed: there is no link to an account.")
 			}
-			return warningf("This change may widen access: a rule that denies a group of an old account stops applying " +
-				"unless the new account has that group too.")
+			return warningf(
+				"This change may widen access: a rule that denies a group of an old account stops applying " +
+					"unless the new account has that group too.",
+			)
 		},
 	})
 }

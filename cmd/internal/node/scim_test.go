@@ -164,7 +164,14 @@ func TestSCIMAsOktaSpeaksIt_M9(t *testing.T) {
 	if strings.Contains(created.text, "placeholder") {
 		t.Error(created.text)
 	}
-	if exported := ok(c.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: adaAddress}))(t); !strings.Contains(exported.String(), "ada@home.example") {
+	if exported := ok(
+		c.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: adaAddress}),
+	)(
+		t,
+	); !strings.Contains(
+		exported.String(),
+		"ada@home.example",
+	) {
 		t.Errorf("exported: %v", exported)
 	}
 	members := `[{"value": "` + created.ID + `", "display": "ada"}, {"value": "unknown"}]`

@@ -229,7 +229,8 @@ func (s *SCIM) restoreEvents() (events []kb.Event) {
 // members whom it has added or somebody has deactivated since come along, or a sign-in would add them as new ones.
 func (s *SCIM) keepPresent(present *SCIM, withhold func(name string) bool) {
 	isSame := func(a, b SCIMResource) bool { return a.ID == b.ID && a.Version == b.Version }
-	hasChanged := !slices.EqualFunc(s.users, present.users, isSame) || !slices.EqualFunc(s.groups, present.groups, isSame)
+	hasChanged := !slices.EqualFunc(s.users, present.users, isSame) ||
+		!slices.EqualFunc(s.groups, present.groups, isSame)
 	if hasChanged && withhold("scim") {
 		s.users, s.groups, s.userOf = present.users, present.groups, present.userOf
 	}

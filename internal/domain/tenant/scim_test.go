@@ -12,7 +12,13 @@ import (
 
 func newProvisionedTeam(t *testing.T) *team {
 	tm := newTeam(t)
-	tm.apply(tm.tenant.SSO().SetIdentityProvider(IdentityProvider{Issuer: "idp", Preset: "entra", DefaultRole: RoleViewer}, tm.now), nil)
+	tm.apply(
+		tm.tenant.SSO().SetIdentityProvider(
+			IdentityProvider{Issuer: "idp", Preset: "entra", DefaultRole: RoleViewer},
+			tm.now,
+		),
+		nil,
+	)
 	return tm
 }
 
@@ -28,7 +34,14 @@ func (tm *team) provision(r SCIMResource, members ...string) SCIMResource {
 
 func (tm *team) signOn(account, email string) ([]kb.Event, error) {
 	sso := tm.tenant.SSO()
-	i := Identity{Issuer: "idp", Own: true, Account: account, Subject: account, Email: email, Addresses: []string{email}}
+	i := Identity{
+		Issuer:    "idp",
+		Own:       true,
+		Account:   account,
+		Subject:   account,
+		Email:     email,
+		Addresses: []string{email},
+	}
 	c := Confirmation{Time: tm.now, Expires: tm.now.Add(time.Hour), ProviderVersion: sso.provider.Updated.UnixNano()}
 	return sso.StartSession(i, c, "of "+account, Session{Digest: account, LastUsed: tm.now})
 }
@@ -86,7 +99,12 @@ func TestARestoredTenantStaysInStepWithItsProvider_M9(t *testing.T) {
 	// An import has the members of a group without its resource.
 	restored.apply([]kb.Event{&SCIMResourceDeleted{ID: late.ID}}, nil)
 	restored.provision(SCIMResource{IsGroup: true, Name: "late"})
-	if reader, _ := restored.tenant.Expand([]string{"user:" + adaEmail}); slices.Contains(reader.Principals, "group:late") {
+	if reader, _ := restored.tenant.Expand(
+		[]string{"user:" + adaEmail},
+	); slices.Contains(
+		reader.Principals,
+		"group:late",
+	) {
 		t.Errorf("she is still %v", reader.Principals)
 	}
 }
