@@ -179,3 +179,82 @@ func TestPDFPrintedCheckboxesKeepTheirTicks_K9(t *testing.T) {
 	s.objects = []string{"<< /Type /Font /Subtype /TrueType /BaseFont /Wingdings-Regular /Encoding /WinAnsiEncoding >>"}
 	wantCount(t, parsetest.MustParse(t, "a.pdf", "", s.bytes()).Text, 1, "☐ Coarse ☒ Fine")
 }
+
+// pdfRow draws cells 60 points apart.
+func pdfRow(y int, cells ...string) (out string) {
+	for i, cell := range cells {
+		out += pdfAt("F1", 20+60*i, y, cell)
+	}
+	return out
+}
+
+func textOfPage(t *testing.T, page string, objects ...string) string {
+	t.Helper()
+	return parsetest.MustParse(t, "a.pdf", "", pdfSample{pages: []string{page}, objects: objects}.bytes()).Text
+}
+
+func TestPDFSlantedColumnNamesAreTheHeader_K9(t *testing.T) {
+	rows := pdfRow(284, "Rye", "12", "7", "30") + pdfRow(270, "Oats", "14", "8", "31") +
+		pdfRow(256, "Spelt", "16", "9", "32")
+
+	for _, matrix := range []string{".8 .6 -.6 .8", ".6 .8 -.8 .6"} {
+		slanted := func(x, y int, text string) string {
+			return fmt.Sprintf("BT /F1 10 Tf %s %d %d Tm (%s) Tj ET\n", matrix, x, y, text)
+		}
+		names := slanted(85, 300, "90 days") + slanted(138, 309, "Sifted") + slanted(147, 300, "twice") +
+			slanted(205, 300, "Sold in large sacks")
+
+		wantCount(t, textOfPage(t, names+rows), 1, "| 90 days | Sifted twice | Sold in large sacks\nRye | 12 | 7 | 30")
+
+		// The labels of an axis.
+		wantCount(t, textOfPage(t, names+pdfLines(280, wrap(firstStory, 60)...)), 0, "|", "^")
+	}
+}
+
+func TestPDFTransactionsBelowASummaryKeepTheirColumns_K9(t *testing.T) {
+	summary := pdfRow(370, "Owner", "", "Opening balance", "", "80.00") +
+		pdfRow(356, "Branch", "", "Interest and fees", "", "1.50") +
+		pdfRow(342, "Period", "", "Closing balance", "", "90.00")
+	title := "BT /F1 14 Tf 20 326 Td (Items) Tj ET\n"
+	transactions := pdfRow(314, "Day", "Item", "Credit", "Debit", "Left") +
+		pdfRow(300, "Monday", "Rye", "12.00", "", "92.00") + pdfRow(286, "Tuesday", "Oil", "", "4.00", "88.00") +
+		pdfRow(272, "Friday", "Oats", "5.00", "", "93.00") + pdfRow(258, "Sunday", "Salt", "", "3.00", "90.00")
+
+	for _, page := range []string{summary + title + transactions, summary + transactions} {
+		wantCount(t, textOfPage(t, page), 1, "Rye | 12.00 | | 92.00", "Oil | | 4.00 | 88.00")
+	}
+	wantCount(t, textOfPage(t, summary+title+transactions), 1, "\n\nDay | Item")
+}
+
+func TestPDFFramesAndBarsStrikeNothing_K9(t *testing.T) {
+	tallFont := "<< /Type /Font /Subtype /Type1 /BaseFont /Tall /FirstChar 48 /LastChar 57 /Widths [" +
+		strings.Repeat("556 ", 10) + "] /FontDescriptor << /Type /FontDescriptor /FontName /Tall /Flags 32 " +
+		"/Ascent 2500 /Descent -2500 /FontBBox [0 -2500 1000 2500] >> >>"
+
+	for drawing, want := range map[string]string{
+		"20 303 m 48 303 l S":                   "~~70412~~",
+		"20 303 m 48 303 l 20 200 m 48 200 l S": "~~70412~~",
+		"20 312 m 48 312 l S":                   "70412",
+		"20 289 28 14 re S":                     "70412",
+		".8 G 14 w 20 303 m 48 303 l S":         "70412",
+	} {
+		for _, font := range []string{"F1", "FS"} {
+			if got := textOfPage(t, drawing+"\n"+pdfAt(font, 20, 300, "70412"), tallFont); got != want {
+				t.Errorf("%s with %q: got %q, want %q", font, drawing, got, want)
+			}
+		}
+	}
+}
+
+func TestPDFHyphensInFormsJoinOnlyTheHalvesOfAWord_K9(t *testing.T) {
+	grid := "10 250 300 90 re S 10 280 300 30 re S 200 250 m 200 340 l S\n" +
+		pdfAt("F1", 20, 328, "SUN-") + pdfAt("F1", 20, 317, "DRIED") + pdfAt("F1", 210, 328, "12") +
+		pdfAt("F1", 20, 298, "BAR-") + pdfAt("F1", 20, 287, "LEY") + pdfAt("F1", 210, 298, "14") +
+		pdfAt("F1", 70, 268, "SEMI-") + pdfAt("F1", 20, 257, "OATS") + pdfAt("F1", 210, 268, "16")
+	prose := pdfLines(200,
+		"The customer signs the agreement in writing, under the heading CUSTOMER-",
+		"AGREEMENT, for sun-dried grain, and takes it to the door marked UNDER-",
+		"WRITING.")
+
+	wantCount(t, flatText(t, grid+prose), 1, "SUN-DRIED", "BARLEY", "SEMI- OATS", "CUSTOMER-AGREEMENT", "UNDERWRITING")
+}

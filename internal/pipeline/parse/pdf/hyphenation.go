@@ -41,10 +41,9 @@ func countSpellings(pages [][]pdfLine) spellingCounts {
 	previous := ""
 	for _, lines := range pages {
 		for _, l := range lines {
-			if cut, ok := cutHyphen(previous); ok {
-				head, tail := wordHalves(cut, l.text)
-				words[strings.ToLower(head+tail)] = 0
-				words[strings.ToLower(head+"-"+tail)] = 0
+			words.addBreak(previous, l.text)
+			if l.table != nil {
+				words.addBreaksInCells(l.table)
 			}
 			previous = l.text
 		}
@@ -66,6 +65,28 @@ func countSpellings(pages [][]pdfLine) spellingCounts {
 	return words
 }
 
+// addBreak adds both spellings and both halves of the word that is hyphenated between two lines, if there is one.
+func (w spellingCounts) addBreak(line, next string) {
+	if cut, ok := cutHyphen(line); ok {
+		head, tail := wordHalves(cut, next)
+		w[strings.ToLower(head+tail)] = 0
+		w[strings.ToLower(head+"-"+tail)] = 0
+		w[strings.ToLower(head)], w[strings.ToLower(tail)] = 0, 0
+	}
+}
+
+func (w spellingCounts) addBreaksInCells(t *pdfTable) {
+	for _, row := range t.rows {
+		for _, cell := range row {
+			previous := ""
+			for line := range strings.SplitSeq(cell, "\n") {
+				w.addBreak(previous, line)
+				previous = line
+			}
+		}
+	}
+}
+
 // hyphenReplacement returns the text that replaces the hyphen between line, from which it was cut, and next.
 func (w spellingCounts) hyphenReplacement(line, next string) string {
 	head, tail := wordHalves(line, next)
@@ -83,10 +104,19 @@ func (w spellingCounts) hyphenReplacement(line, next string) string {
 		return ""
 	case tail == "und" || tail == "oder" || tail == "bzw":
 		return "- " // a German suspended hyphen, as in "Ein- und Ausgang"
-	case isCompound(line, next):
+	case isCompound(line, next), w.isWordInCapitals(head) && w.isWordInCapitals(tail):
 		return "-"
 	}
 	return ""
+}
+
+// isWordInCapitals reports whether a half of a hyphenated word is a long word of its own. In capitals, case does not
+// show where a word begins.
+func (w spellingCounts) isWordInCapitals(half string) bool {
+	const minLetters = 7 // more than prefixes such as "UNDER" have
+
+	occursElsewhere := w[strings.ToLower(half)] > 1
+	return occursElsewhere && runeCount(half) >= minLetters && strings.ToUpper(half) == half
 }
 
 // isCompound guesses whether the word that is split between line and next has a hyphen of its own.

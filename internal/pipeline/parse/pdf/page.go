@@ -29,6 +29,7 @@ type pdfPage struct {
 	chars    []rune         // 0 where an index has no character of its own
 	boxes    []pdfBox       // cache of [pdfPage.box]
 	struck   map[int]bool   // the characters that are struck through
+	backward map[int]bool   // see [pdfPage.reverseBackwardText]
 	clipped  map[int]bool   // the last visible characters before hidden ones
 	prefixes map[int]string // text to insert before a character, such as "^" before a superscript
 	restored map[int]string // for a glyph that was identified by its name, the letters after the first
@@ -39,7 +40,8 @@ type pdfPage struct {
 	drawings      []references.FPDF_PAGEOBJECT // the objects at the top level that are not text
 	rules         []pdfBox                     // all drawn lines
 	verticalRules []pdfBox
-	strokes       []pdfBox // thin horizontal rules, from the bottom up, which may strike through text
+	strokes       []pdfBox        // thin horizontal rules, from the bottom up, which may strike through text
+	edges         map[pdfBox]bool // the rules that belong to a shape, and so strike nothing
 	images        []pdfBox
 	shapes        []pageShape // everything but text, for finding figures
 	pictures      int         // among the shapes, without icons
@@ -77,6 +79,7 @@ type pdfLine struct {
 
 	turn      rotation // from the coordinates of a rotated line to those of the page
 	slanted   bool     // the line is neither level nor upright
+	foot      pdfBox   // of a line that slants upwards, its first character
 	stamp     bool     // a watermark, or a notice in the margin
 	unmapped  bool     // its main font has no Unicode mapping
 	roughSize bool     // the size was estimated from glyphs
@@ -115,6 +118,8 @@ const (
 	minFragmentSpace = 0.15
 	// minRise is the smallest offset of a word from its line that counts. Fonts differ in their descent.
 	minRise = 0.3
+	// maxSizeMismatch is the largest plausible factor between a font's size and the height of a character's box.
+	maxSizeMismatch = 4
 	// maxCharWidth is the average character width above which a word may hide a gap between cells.
 	maxCharWidth = 0.7
 	// maxVerticalWidth is the width below which a line of several ideographs must run downwards.
@@ -178,13 +183,13 @@ func (d *pdfDoc) loadText(p *pdfPage, i int) error {
 	hidden := p.deactivateHiddenText()
 	d.objectCount += p.objectCount
 
-	loaded, err := d.inst.FPDFText_LoadPage(&requests.FPDFText_LoadPage{Page: p.page})
-	if err != nil {
+	if err := p.openText(d.job.Limits); err != nil {
 		return err
 	}
-	p.text = loaded.TextPage
-	if err := p.readChars(d.job.Limits); err != nil {
-		return err
+	if p.hasInflatedFonts() {
+		if err := p.reloadDeflated(d.job.Limits); err != nil {
+			return err
+		}
 	}
 
 	p.blankHiddenChars(hidden)
@@ -196,6 +201,21 @@ func (d *pdfDoc) loadText(p *pdfPage, i int) error {
 	rtlLetters, ltrLetters := countDirections(p.chars)
 	p.rtl = rtlLetters > ltrLetters
 	return nil
+}
+
+// openText has pdfium extract the page's characters, in place of any earlier ones.
+func (p *pdfPage) openText(lim core.Limits) error {
+	if err := p.closeText(); err != nil {
+		return err
+	}
+	p.text, p.chars, p.boxes, p.nullChars = "", nil, nil, 0
+
+	loaded, err := p.inst.FPDFText_LoadPage(&requests.FPDFText_LoadPage{Page: p.page})
+	if err != nil {
+		return err
+	}
+	p.text = loaded.TextPage
+	return p.readChars(lim)
 }
 
 func (p *pdfPage) closeText() error {
@@ -457,6 +477,9 @@ func (p *pdfPage) line(from, to int) (pdfLine, rotation) {
 	}
 	p.readFonts(&l, spans, typical)
 	l.level = p.taggedLevel(typical)
+	if first, last := spans[0][0], spans[len(spans)-1][1]-1; l.slanted && p.box(first, 0).top < p.box(last, 0).top {
+		l.foot = p.box(first, rot)
+	}
 
 	// Strikethrough becomes part of the words' text, so it is marked before they are built.
 	if rot == 0 {
@@ -469,7 +492,7 @@ func (p *pdfPage) line(from, to int) (pdfLine, rotation) {
 	}
 
 	// appendWord has set each rise to the word's bottom edge. Make it relative to the line.
-	bottom := p.box(typical, rot).bottom
+	bottom := p.bottomOf(typical, rot, l.size)
 	for i := range words {
 		words[i].rise -= bottom
 		if distance(words[i].rise, 0) < minRise*l.size {
@@ -498,7 +521,7 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, rot rotation, size f
 			text:    p.textOf(from, to),
 			left:    min(first.left, last.left),
 			right:   max(first.right, last.right),
-			rise:    min(first.bottom, last.bottom),
+			rise:    min(p.bottomOf(from, rot, size), p.bottomOf(to-1, rot, size)),
 			clipped: p.clipped[to-1],
 		}
 	}
@@ -525,6 +548,19 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, rot rotation, size f
 	return append(words, word(from, to))
 }
 
+// bottomOf returns the bottom of character i in a line of the given size, even if its font has a wrong descent.
+func (p *pdfPage) bottomOf(i int, rot rotation, size float32) float32 {
+	const usualDescent = 0.2 // ems
+
+	box := p.box(i, rot)
+	if box.height() > maxSizeMismatch*size {
+		if own, _ := p.charMetrics(i); box.height() > maxSizeMismatch*own.size {
+			return own.base - usualDescent*own.size
+		}
+	}
+	return box.bottom
+}
+
 // countMapped updates the statistics on unmapped fonts for a word, of which i is a character.
 func (p *pdfPage) countMapped(i int, word string) {
 	p.words++
@@ -548,9 +584,9 @@ func (p *pdfPage) isUnmapped(i int) bool {
 // charMetrics returns an empty line with the baseline and font size of character i, and its rotation.
 func (p *pdfPage) charMetrics(i int) (l pdfLine, rot rotation) {
 	const (
-		maxSizeMismatch = 4 // factor between the font size and the height of the character's box
-		maxFontSize     = 1e6
-		maxSkew         = 12 * math.Pi / 180
+		maxLetterWidth = 1.2 // ems
+		maxFontSize    = 1e6
+		maxSkew        = 12 * math.Pi / 180
 	)
 
 	m, err1 := p.inst.FPDFText_GetMatrix(&requests.FPDFText_GetMatrix{TextPage: p.text, Index: i})
@@ -562,6 +598,9 @@ func (p *pdfPage) charMetrics(i int) (l pdfLine, rot rotation) {
 
 	// The text matrix rotates and scales the font. A negative font size turns it upside down.
 	angle := math.Atan2(float64(m.Matrix.B)*font.FontSize, float64(m.Matrix.A)*font.FontSize)
+	if p.backward[i] {
+		angle = 0
+	}
 	rot = rotation(int(math.Round(angle/(math.Pi/2))) & 3)
 	l.slanted = math.Abs(math.Remainder(angle, math.Pi/2)) > maxSkew
 	_, l.base = rot.point(float32(origin.X), float32(origin.Y))
@@ -569,10 +608,12 @@ func (p *pdfPage) charMetrics(i int) (l pdfLine, rot rotation) {
 	l.size = float32(math.Abs(font.FontSize) * math.Hypot(float64(m.Matrix.C), float64(m.Matrix.D)))
 
 	// Type 3 fonts, whose glyphs the file draws itself, have their own units. Use the box's height for them.
+	// A box that is too high but as wide as a letter only shows that the font's ascent and descent are wrong.
 	box := p.box(i, rot)
 	l.left, l.right = box.left, box.right
 	height := box.top - box.bottom
-	if height > maxSizeMismatch*l.size || height < l.size/maxSizeMismatch && box.top > box.bottom {
+	hasUsualWidth := box.width() > 0 && box.width() <= maxLetterWidth*l.size
+	if height > maxSizeMismatch*l.size && !hasUsualWidth || height < l.size/maxSizeMismatch && box.top > box.bottom {
 		l.size, l.roughSize = height, true
 	}
 

@@ -50,7 +50,7 @@ func (p *pdfPage) readObjects() {
 	for _, r := range p.rules {
 		if r.top-r.bottom > 2*ruleWidth {
 			p.verticalRules = append(p.verticalRules, r)
-		} else if r.right-r.left > ruleWidth {
+		} else if r.right-r.left > ruleWidth && !p.edges[r] {
 			p.strokes = append(p.strokes, r)
 		}
 	}
@@ -85,9 +85,27 @@ func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
 		w.shapes = append(w.shapes, pageShape{box: box, kind: shapeRule})
 	case t.Type == enums.FPDF_PAGEOBJ_PATH:
 		visible := w.visiblePart(o, box)
-		w.addPath(visible, w.readPath(o, visible))
+		known := len(w.rules)
+		outline := w.readPath(o, visible)
+		w.addPath(visible, outline)
+		w.noteEdges(w.rules[known:], outline, visible)
 	case t.Type == enums.FPDF_PAGEOBJ_IMAGE && min(width, height) >= minPictureSide && width*height >= minPictureArea:
 		w.images = append(w.images, box)
+	}
+}
+
+// noteEdges records the rules of a path that is one tall shape: a frame, or a bar that is drawn with a broad pen.
+func (p *pdfPage) noteEdges(rules []pdfBox, outline pathOutline, bounds pdfBox) {
+	const minHeight = 12 // points; pdfium's bounds are twice as high as a pen is broad
+
+	if len(outline.parts) != 1 || bounds.height() < minHeight {
+		return
+	}
+	if p.edges == nil {
+		p.edges = map[pdfBox]bool{}
+	}
+	for _, r := range rules {
+		p.edges[r] = true
 	}
 }
 

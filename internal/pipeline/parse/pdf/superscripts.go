@@ -111,6 +111,9 @@ func (p *pdfPage) isSuperscriptOf(i, of int, rot rotation) bool {
 	}
 	raised, _ := p.charMetrics(i)
 	normal, _ := p.charMetrics(of)
+	if normal.slanted && raised.size >= maxScriptSize*normal.size {
+		return false // each character of such a line is higher than the last
+	}
 	return raised.base-normal.base > 0.15*normal.size && raised.size < 1.01*normal.size
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A table with narrow columns, such as a matrix, turns their names by a quarter.
+// A table with narrow columns, such as a matrix, turns their names by a quarter, or slants them.
 
 // maxTurnedNames bounds the turned lines of a page that are examined.
 const maxTurnedNames = 200
@@ -14,17 +14,22 @@ const maxTurnedNames = 200
 // turnedName is the text of a cell that runs up or down the page.
 type turnedName struct {
 	box   pdfBox
-	lines []int // indexes among the lines of the page, from left to right
+	lines []int // indexes among the lines of the page, from left to right or, if slanted, downwards
 }
 
 // levelColumnNames replaces each row of turned names above the columns of a table with a level line.
 func levelColumnNames(lines []pdfLine, rules []pdfBox) []pdfLine {
 	const maxRows = 8 // each takes a search for tables
 
-	rows := rowsOfNames(turnedNames(lines, rules))
+	rows := append(rowsOfNames(turnedNames(lines, rules)), rowsOfNames(slantedNames(lines))...)
 	for _, names := range rows[:min(len(rows), maxRows)] {
 		if areAxisTitles(names, lines) {
 			continue
+		}
+
+		isSlanted := lines[names[0].lines[0]].slanted
+		if isSlanted {
+			widenSlanted(names)
 		}
 
 		header := levelLine(names, lines)
@@ -37,7 +42,11 @@ func levelColumnNames(lines []pdfLine, rules []pdfBox) []pdfLine {
 		trial[names[0].lines[0]] = header
 
 		// The labels of an axis are turned too, but have no rows below them.
-		if slices.ContainsFunc(withTables(trial, rules, false), header.headsTable) {
+		fits := header.headsTable
+		if isSlanted {
+			fits = header.namesColumnsOf
+		}
+		if slices.ContainsFunc(withTables(trial, rules, false), fits) {
 			lines = trial
 		}
 	}
@@ -87,6 +96,55 @@ func turnedNames(lines []pdfLine, rules []pdfBox) (names []turnedName) {
 	return names
 }
 
+// slantedNames returns the texts of a page that slant upwards, from left to right, with the boxes of their lower ends.
+func slantedNames(lines []pdfLine) (names []turnedName) {
+	for i, l := range lines {
+		if l.foot == (pdfBox{}) || l.stamp || l.size <= 0 || l.cells != nil {
+			continue
+		}
+
+		foot := l.turn.box(l.foot)
+		if last := len(names) - 1; last >= 0 && names[last].isAbove(foot, l.size) {
+			names[last] = turnedName{names[last].box.union(foot), append(names[last].lines, i)}
+			continue
+		}
+		names = append(names, turnedName{foot, []int{i}})
+	}
+	if len(names) > maxTurnedNames {
+		return nil
+	}
+
+	slices.SortFunc(names, func(a, b turnedName) int { return cmp.Compare(a.box.left, b.box.left) })
+	return names
+}
+
+// isAbove reports whether a slanted line that starts at foot is the next line of a name. Another name would start at
+// the same height.
+func (n turnedName) isAbove(foot pdfBox, size float32) bool {
+	return n.box.gapTo(foot) < 2*size && n.box.bottom-foot.bottom > size/3
+}
+
+// widenSlanted extends each of a row of slanted names over most of the way to the next. The rest of a name may lean over
+// the next column.
+func widenSlanted(names []turnedName) {
+	const share = 0.6
+
+	for i := range names {
+		next := min(i+1, len(names)-1)
+		names[i].box.right = names[i].box.left + share*(names[next].box.left-names[next-1].box.left)
+	}
+}
+
+// namesColumnsOf reports whether l heads a table, and each of its cells is the name of exactly one column. Slanted names
+// have no clear position, and a wrong header is worse than none.
+func (l pdfLine) namesColumnsOf(t pdfLine) bool {
+	return l.headsTable(t) && slices.ContainsFunc(t.table.rows, func(row []string) bool {
+		filled := slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return cell == "" })
+		last := filled[max(len(filled)-len(l.cells), 0):]
+		return slices.EqualFunc(last, l.cells, func(cell string, c pdfCell) bool { return cell == c.text })
+	})
+}
+
 // wrapsInto reports whether a turned line adjoins a name on its right, with no rule between them.
 func (n turnedName) wrapsInto(next pdfBox, rules []pdfBox) bool {
 	size := next.width()
@@ -121,7 +179,7 @@ func levelLine(names []turnedName, lines []pdfLine) pdfLine {
 		for _, i := range name.lines {
 			texts = append(texts, lines[i].text)
 		}
-		if runsDown := first.turn == 1; runsDown {
+		if runsDown := first.turn == 1 && !first.slanted; runsDown {
 			slices.Reverse(texts)
 		}
 		cells[k] = pdfCell{text: strings.Join(texts, " "), left: name.box.left, right: name.box.right}

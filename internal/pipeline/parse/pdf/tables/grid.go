@@ -149,7 +149,12 @@ func (g *grid) isBoundary(c int) bool {
 		return 2*afterNumbers > both && crossing < both || numbers > 1 && 2*numbers > both && crossing < both ||
 			both > 2 && 2*both > len(g.rows) && 4*crossing < both
 	}
-	return both > 0 && (numbers > 0 || crossing <= both)
+	return both > 0 && (numbers > 0 || crossing <= both || g.hasOwnValues(c) && g.hasOwnValues(c+1))
+}
+
+// hasOwnValues reports whether several numbers lie in column c alone. Credits and debits never share a row.
+func (g *grid) hasOwnValues(c int) bool {
+	return count(g.column(c), func(f *piece) bool { return f.to == c && f.isValue() }) > 1
 }
 
 // column returns the pieces that begin in column c.
@@ -190,7 +195,7 @@ func textOf(cell []*piece) string {
 	for i, f := range cell {
 		switch {
 		case i == 0:
-		case abs(cell[i-1].Base-f.Base) > 0.4*f.Size:
+		case abs(cell[i-1].Base-f.Base) > 0.4*f.Size && !hasStrayHyphen(cell[i-1], f):
 			b.WriteByte('\n')
 		default:
 			b.WriteByte(' ')
@@ -198,4 +203,10 @@ func textOf(cell []*piece) string {
 		b.WriteString(f.Text)
 	}
 	return b.String()
+}
+
+// hasStrayHyphen reports whether f ends in a hyphen, but next is another label of a form and not the rest of its word.
+func hasStrayHyphen(f, next *piece) bool {
+	isHyphenated := strings.HasSuffix(f.Text, "-") || strings.HasSuffix(f.Text, "\u00AD")
+	return isHyphenated && !next.startsLower() && next.kind == kindText && crossed(f, row{next}) == 0
 }

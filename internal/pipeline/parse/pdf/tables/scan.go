@@ -83,6 +83,9 @@ func extent(rows []row) int {
 			break
 		}
 		if len(r) == 1 {
+			if isTitleOfWiderTable(rows[k:], widest) {
+				break
+			}
 			if k-last > 7 || k-last > 3 && lastValues < 0 && len(widest) == 2 ||
 				crossed(r[0], widest) > 1 && r[0].words() > 7 && r[0].Left < widest[0].Right {
 				break
@@ -117,6 +120,16 @@ func extent(rows []row) int {
 }
 
 func (r row) isProse() bool { return count(r, func(f *piece) bool { return f.words() >= 5 }) == len(r) }
+
+// isTitleOfWiderTable reports whether the first row is in large type, and is followed by the names of more columns than
+// the table above it has. So the transactions of a bank statement follow its summary.
+func isTitleOfWiderTable(rows []row, widest row) bool {
+	const minTitleSize, maxLines = 1.2, 3
+
+	return slices.ContainsFunc(rows[1:min(len(rows), 1+maxLines)], func(r row) bool {
+		return len(r) > len(widest) && !r.hasValue() && rows[0].size() > minTitleSize*max(r.size(), widest.size())
+	})
+}
 
 func isFootnote(r, widest row) bool {
 	return len(r) == 2 && len(r[0].Text) <= 4 && r[1].words() > 3 &&
