@@ -122,7 +122,7 @@ func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool)
 	besideLabels := !isAddress[0] && !columns[0].texts(fragments).mostly(labeledValue.MatchString)
 	second := columns[1].texts(fragments)
 	besideAmounts := !second.mostly(hasLetter) || second.count(startsWithPrice.MatchString) > 1
-	if !slices.Contains(isAddress, true) || besideLabels || besideAmounts {
+	if !slices.Contains(isAddress, true) || besideLabels || besideAmounts || isPriceList(columns, fragments) {
 		return nil
 	}
 
@@ -136,6 +136,19 @@ func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool)
 		}
 	}
 	return blocks
+}
+
+// isPriceList reports whether the first column is the only one long enough to name a column of amounts. An item such
+// as "2019 Ford Transit" looks like a postal code and a town.
+func isPriceList(columns []column, fragments []tables.Fragment) bool {
+	const minItems = 3
+
+	for _, c := range columns[1:] {
+		if len(c) >= minItems {
+			return c.texts(fragments).count(startsWithPrice.MatchString) >= minItems
+		}
+	}
+	return false
 }
 
 // joinLabels merges each column that has only a caption, such as "Ship to:", into the column on its right.

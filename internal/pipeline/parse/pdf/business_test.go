@@ -258,3 +258,13 @@ func TestPDFHyphensInFormsJoinOnlyTheHalvesOfAWord_K9(t *testing.T) {
 
 	wantCount(t, flatText(t, grid+prose), 1, "SUN-DRIED", "BARLEY", "SEMI- OATS", "CUSTOMER-AGREEMENT", "UNDERWRITING")
 }
+
+func TestPDFItemsWithPricesAreNoAddress_K9(t *testing.T) {
+	items := pdfRow(300, "Item", "", "Plate", "", "Premium") + pdfRow(288, "Towing", "", "", "", "$12.00") +
+		pdfRow(276, "2019 Ford Transit", "", "KL 204", "", "$480.00") + pdfRow(264, "Road tax", "", "", "", "$31.00")
+	wantCount(t, flatText(t, items), 1, "Towing $12.00", "Road tax $31.00")
+
+	address := pdfRow(300, "Hillside Farm", "", "Milling", "", "$12.00") +
+		pdfRow(288, "Upper Lane", "", "Freight", "", "$48.00") + pdfRow(276, "8001 Zurich", "", "Tax", "", "$3.00")
+	wantCount(t, flatText(t, address), 1, "Hillside Farm Upper Lane 8001 Zurich", "Freight $48.00")
+}

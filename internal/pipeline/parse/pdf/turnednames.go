@@ -124,8 +124,8 @@ func (n turnedName) isAbove(foot pdfBox, size float32) bool {
 	return n.box.gapTo(foot) < 2*size && n.box.bottom-foot.bottom > size/3
 }
 
-// widenSlanted extends each of a row of slanted names over most of the way to the next. The rest of a name may lean over
-// the next column.
+// widenSlanted extends each of a row of slanted names over most of the way to the next. The rest of a name may lean
+// over the next column.
 func widenSlanted(names []turnedName) {
 	const share = 0.6
 
@@ -135,8 +135,8 @@ func widenSlanted(names []turnedName) {
 	}
 }
 
-// namesColumnsOf reports whether l heads a table, and each of its cells is the name of exactly one column. Slanted names
-// have no clear position, and a wrong header is worse than none.
+// namesColumnsOf reports whether l heads a table, and each of its cells is the name of exactly one column. Slanted
+// names have no clear position, and a wrong header is worse than none.
 func (l pdfLine) namesColumnsOf(t pdfLine) bool {
 	return l.headsTable(t) && slices.ContainsFunc(t.table.rows, func(row []string) bool {
 		filled := slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return cell == "" })
