@@ -507,6 +507,9 @@ func (m *matrix) owners() {
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
 			continue // it was authorized, but the document is no dead letter
 		}
+		if strings.Contains(a.text, "SCIM_RESOURCE_NOT_FOUND") {
+			continue // likewise; scim_test.go tries a user of another tenant
+		}
 		switch a.code {
 		case connect.CodeUnauthenticated,
 			connect.CodePermissionDenied,

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/testkit/oidctest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -237,6 +239,13 @@ func TestSCIMPagesAndRejectsBadRequestsWithoutAChange_M9(t *testing.T) {
 	scim.send(400, "POST /Groups", `{"displayName": "connector/wiki/staff"}`)
 	c.scim("editor").send(403, "DELETE "+last, "")
 	scimClient{t: t, url: scim.url}.send(401, "GET /Schemas", "")
+
+	authority := ok(auth.Open(filepath.Join(c.Data, "dev-key")))(t)
+	token := ok(authority.Issue(auth.Grant{Tenant: "globex", Subject: "eve", Roles: []string{"admin"}}))(t)
+	foreign := scimClient{t: t, url: scim.url, key: token.Reveal()}
+	foreign.expectMatches(0, "/Users", "userName pr")
+	foreign.patch(404, last, `{"op": "replace", "path": "active", "value": false}`)
+	foreign.send(404, "DELETE "+last, "")
 
 	c.Restart()
 	if after := c.scim(

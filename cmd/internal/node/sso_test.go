@@ -380,3 +380,25 @@ func TestASessionCookieWorksOnlyWithItsCSRFToken_M9(t *testing.T) {
 		t.Errorf("after signing out: %v", set)
 	}
 }
+
+func TestAnyNodeFinishesASignInAndNodesTakeTurnsAtTheRefreshToken_M9_M3(t *testing.T) {
+	nodes := nodetest.StartCluster(t, pg.Database(t), 2, allowLoopback, recheckOften).Nodes
+	c := &company{Server: nodes[0].Server, t: t}
+	c.prepare(oidctest.Standard)
+	c.client.Secret, c.settings.ClientSecret = "", "" // a public client's refresh token works only once
+	c.idp.SetClient(c.client)
+	c.save()
+	session := ok(nodes[1].Sessions.FinishSingleSignOn(t.Context(), c.authorize("ada")))(t).GetSession().GetToken()
+
+	nodetest.Await(t, "three rechecks", func() bool {
+		for _, n := range nodes {
+			awaitCaller(t, n.URL, session)
+		}
+		return c.idp.Refreshes() >= 3
+	})
+
+	c.idp.ChangeAccount("ada", func(a *oidctest.Account) { a.Disabled = true })
+	for _, n := range nodes {
+		awaitRejection(t, n.URL, session)
+	}
+}

@@ -177,7 +177,8 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
 
   await open(`${address}?q=KEY&all=1&do=delete`, { tenant: server.caller(admin.tenant, "viewer") });
   await expect(page.getByRole("table").getByRole("link")).toHaveText(["keys.md"]);
-  await expect(page.getByRole("checkbox").or(button(page, "Choose files")).or(button(page, "Delete"))).toHaveCount(0);
+  const selection = page.getByRole("table").getByRole("checkbox");
+  await expect(selection.or(button(page, "Choose files")).or(button(page, "Delete"))).toHaveCount(0);
 });
 
 test("J1: uploads and live states go on when the server is back @long", async ({ page, open, admin, server }) => {

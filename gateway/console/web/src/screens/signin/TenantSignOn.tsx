@@ -7,7 +7,6 @@ import { fetchTenantIssuer } from "../../api/tenantIssuer";
 import { fieldValue } from "../../ui/forms";
 import { useUrlParams } from "../../ui/urlParams";
 import { rememberedTenant } from "./methods";
-import { beginSignOn } from "./singleSignOn";
 
 /**
  * Leads to a tenant's own identity provider. The server lists none of them, so the tenant comes from the URL, from the
@@ -30,7 +29,7 @@ export function TenantSignOn({ defaultTenant = "" }: { defaultTenant?: string })
       if (!by) {
         throw new Error(`No single sign-on is set up for “${tenant}”. Check the name, or ask your admin for a link.`);
       }
-      const begin = by.server ? beginSignOn : (await import("../../api/oidc")).begin;
+      const begin = by.server ? (await import("./singleSignOn")).beginSignOn : (await import("../../api/oidc")).begin;
       await begin(by, path + location.search + location.hash);
     },
   });
