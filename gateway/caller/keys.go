@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/apikey"
-	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -142,8 +141,7 @@ func (u *keyUsage) flush(auth *Authenticator, tenant string) {
 	if ctx.Err() != nil || len(uses) == 0 {
 		return
 	}
-	_, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, tenant, tenant, &nodev1.TenantCall{
-		Header:    SystemHeader(tenant),
+	_, err := auth.askTenant(ctx, tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{Uses: uses}}})
 	if err != nil {
 		auth.log.DebugContext(ctx, "failed to record API key usage",

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/membertoken"
-	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -85,8 +84,7 @@ func (auth *Authenticator) renewSession(id accessKey) {
 	ctx, cancel := context.WithTimeout(auth.base, accessTimeout)
 	defer cancel()
 
-	_, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
-		Header:    SystemHeader(id.tenant),
+	_, err := auth.askTenant(ctx, id.tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_RenewSession{RenewSession: &nodev1.RenewSession{Session: id.session}},
 	})
 	if err != nil {

@@ -73,7 +73,7 @@ func (a *App) applyRotation(e *AppTokenRotated) {
 	a.Generation = e.Generation
 	a.Refreshed = e.Time
 
-	// The list is built anew, because a snapshot may be reading the old one.
+	// The list is copy-on-write, because a snapshot may be reading it.
 	var replaced []ReplacedToken
 	for _, r := range a.Replaced {
 		if e.Time.Before(r.GraceEnd) {

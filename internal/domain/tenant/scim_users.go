@@ -77,7 +77,8 @@ func (s *SCIM) putUser(
 	switch {
 	case !wantsAddress || !isHeld || isMember && holder.ID == m.ID:
 	case holder.Deactivated:
-		// The leaver keeps their account under an address that nobody can have. A copy shows the next steps that.
+		// The leaver keeps their account under an address that nobody can have. The next steps must see the address
+		// as free, so they work on a copy of the members with this event applied.
 		vacated := &MemberAddressChanged{ID: holder.ID, Email: invalidAddress(holder.Email, holder.ID), Time: now}
 		events = append(events, vacated)
 		members = &s.owner.cloneAccess().members

@@ -39,7 +39,7 @@ func withoutLineNumbers(lines []pdfLine, rules []pdfBox) []pdfLine {
 		for _, n := range numbers {
 			stripped[n.line].removeOuterWord(n.atEnd)
 		}
-		if countsLinesOf(numbers, step, stripped) && areInMargin(numbers, step, stripped) {
+		if countsLinesOf(numbers, step, stripped) && areInMargin(numbers, stripped) {
 			lines = stripped
 		}
 	}
@@ -62,7 +62,7 @@ func areInRuledRows(numbers []marginNumber, rules []pdfBox) bool {
 
 // areInMargin reports whether no text stands close above or below numbers: neither the name of a column, nor a
 // paragraph. A page full of numbers may reach up to its running header.
-func areInMargin(numbers []marginNumber, step int, lines []pdfLine) bool {
+func areInMargin(numbers []marginNumber, lines []pdfLine) bool {
 	const (
 		minFullPage = 20 // lines
 		reach       = 3  // ems
