@@ -90,14 +90,15 @@ func (a *App) applyRotation(e *AppTokenRotated) {
 func (ms *Members) repeatAppRevocation(lost kb.Event) []kb.Event {
 	switch e := lost.(type) {
 	case *AppDisconnected:
-		if _, _, found := ms.FindApp(e.ID); found {
-			return []kb.Event{e}
+		if m, _, found := ms.FindApp(e.ID); found {
+			return []kb.Event{&AppDisconnected{Email: m.Email, ID: e.ID}}
 		}
 	case *AppTokenRotated:
-		if _, a, found := ms.FindApp(e.ID); found && a.Generation < e.Generation {
+		if m, a, found := ms.FindApp(e.ID); found && a.Generation < e.Generation {
 			// The restored store may be of a format that has no grace periods, and must still take the revocation.
 			repeated := *e
 			repeated.Grace = 0
+			repeated.Email = m.Email
 			return []kb.Event{&repeated}
 		}
 	}

@@ -216,3 +216,24 @@ func TestAnAppOnlyReadsWhatItsMemberReads_M8(t *testing.T) {
 		}
 	}
 }
+
+func TestReplayedAppRevocationsFollowAnAddressChange_M8(t *testing.T) {
+	tm := newAppTeam(t)
+	tm.connectApp("b")
+	restored, since := tm.backup(), len(tm.events)
+
+	tm.apply(tm.tenant.Members().DisconnectApp(Admin{}, adaEmail, "a"), nil)
+	tm.apply(tm.rotate("b", 1))
+
+	restored.apply(restored.tenant.Members().ChangeAddress(restored.member(adaEmail), "renamed@example.com", tm.now))
+	for _, e := range tm.events[since:] {
+		restored.apply(restored.tenant.Members().RepeatMemberRevocation(e), nil)
+	}
+
+	if restored.hasApp("a") {
+		t.Error("the disconnected app is connected again")
+	}
+	if _, b, _ := restored.tenant.Members().FindApp("b"); b.Generation != 2 {
+		t.Errorf("the refresh token has generation %d, want 2", b.Generation)
+	}
+}
