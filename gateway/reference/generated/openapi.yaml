@@ -18892,7 +18892,9 @@ components:
           examples:
             - 90s
         queueLength:
-          description: Number of documents waiting to be processed that more instances would speed up.
+          description: |-
+            The waiting work that more instances would speed up, in short documents. A document that is slow
+            to parse or embed counts as up to 20. MappedNode.queueLength counts each document once.
           type: string
           format: int64
     ScalingGroup:

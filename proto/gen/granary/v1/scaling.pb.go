@@ -346,7 +346,8 @@ type ScalingDecision struct {
 	Forecast     ForecastMethod `protobuf:"varint,9,opt,name=forecast,proto3,enum=granary.v1.ForecastMethod" json:"forecast,omitempty"`
 	// Mean response time over the last minute. Unset if there were no requests.
 	Latency *durationpb.Duration `protobuf:"bytes,10,opt,name=latency,proto3" json:"latency,omitempty"`
-	// Number of documents waiting to be processed that more instances would speed up.
+	// The waiting work that more instances would speed up, in short documents. A document that is slow
+	// to parse or embed counts as up to 20. MappedNode.queue_length counts each document once.
 	QueueLength   int64 `protobuf:"varint,11,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

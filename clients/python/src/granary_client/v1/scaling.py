@@ -91,7 +91,8 @@ class ScalingDecision(Message):
     forecast: ForecastMethod = ForecastMethod.UNSPECIFIED
     # Mean response time over the last minute. Unset if there were no requests.
     latency: datetime.timedelta | None = None
-    # Number of documents waiting to be processed that more instances would speed up.
+    # The waiting work that more instances would speed up, in short documents. A document that is slow
+    # to parse or embed counts as up to 20. MappedNode.queue_length counts each document once.
     queue_length: int = 0
 
 

@@ -216,7 +216,12 @@ type ParseStep struct {
 	// Identifies the owner's parser.
 	Parser string `protobuf:"bytes,5,opt,name=parser,proto3" json:"parser,omitempty"`
 	// Identifies the owner's OCR engine and its settings. Empty if it has none.
-	Ocr           string `protobuf:"bytes,6,opt,name=ocr,proto3" json:"ocr,omitempty"`
+	Ocr string `protobuf:"bytes,6,opt,name=ocr,proto3" json:"ocr,omitempty"`
+	// A long scan may end early, so that the owner can divide its remaining pages among nodes.
+	MaySplit bool `protobuf:"varint,7,opt,name=may_split,json=maySplit,proto3" json:"may_split,omitempty"`
+	// If set, the result has only what OCR reads on these pages, which are numbered from 1.
+	FirstPage     int32 `protobuf:"varint,8,opt,name=first_page,json=firstPage,proto3" json:"first_page,omitempty"`
+	LastPage      int32 `protobuf:"varint,9,opt,name=last_page,json=lastPage,proto3" json:"last_page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +296,27 @@ func (x *ParseStep) GetOcr() string {
 		return x.Ocr
 	}
 	return ""
+}
+
+func (x *ParseStep) GetMaySplit() bool {
+	if x != nil {
+		return x.MaySplit
+	}
+	return false
+}
+
+func (x *ParseStep) GetFirstPage() int32 {
+	if x != nil {
+		return x.FirstPage
+	}
+	return 0
+}
+
+func (x *ParseStep) GetLastPage() int32 {
+	if x != nil {
+		return x.LastPage
+	}
+	return 0
 }
 
 // Embeds passages with a model that runs in the node's process.
@@ -585,7 +611,7 @@ const file_granary_node_v1_step_proto_rawDesc = "" +
 	"\flow_priority\x18\x04 \x01(\bR\vlowPriority\x122\n" +
 	"\x05parse\x18\x05 \x01(\v2\x1a.granary.node.v1.ParseStepH\x00R\x05parse\x122\n" +
 	"\x05embed\x18\x06 \x01(\v2\x1a.granary.node.v1.EmbedStepH\x00R\x05embedB\a\n" +
-	"\x05input\"\x9b\x01\n" +
+	"\x05input\"\xf4\x01\n" +
 	"\tParseStep\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x1d\n" +
 	"\n" +
@@ -594,7 +620,11 @@ const file_granary_node_v1_step_proto_rawDesc = "" +
 	"\n" +
 	"media_type\x18\x04 \x01(\fR\tmediaType\x12\x16\n" +
 	"\x06parser\x18\x05 \x01(\tR\x06parser\x12\x10\n" +
-	"\x03ocr\x18\x06 \x01(\tR\x03ocr\"[\n" +
+	"\x03ocr\x18\x06 \x01(\tR\x03ocr\x12\x1b\n" +
+	"\tmay_split\x18\a \x01(\bR\bmaySplit\x12\x1d\n" +
+	"\n" +
+	"first_page\x18\b \x01(\x05R\tfirstPage\x12\x1b\n" +
+	"\tlast_page\x18\t \x01(\x05R\blastPage\"[\n" +
 	"\tEmbedStep\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x128\n" +
 	"\bpassages\x18\x02 \x03(\v2\x1c.granary.node.v1.StepPassageR\bpassages\"W\n" +

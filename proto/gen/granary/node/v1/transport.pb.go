@@ -257,7 +257,11 @@ type Call struct {
 	// The caller cannot reach the grain's owner: the serving node sends the call on.
 	Relay bool `protobuf:"varint,9,opt,name=relay,proto3" json:"relay,omitempty"`
 	// The caller's span as a W3C traceparent; empty when no trace is recorded.
-	Trace         string `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`
+	Trace string `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`
+	// The call may wait for memory, because its caller understands Reply.memory_reserved.
+	MayQueue bool `protobuf:"varint,11,opt,name=may_queue,json=mayQueue,proto3" json:"may_queue,omitempty"`
+	// The id of an earlier call on this stream, whose reserved memory this one takes over.
+	ReservedBy    uint64 `protobuf:"varint,12,opt,name=reserved_by,json=reservedBy,proto3" json:"reserved_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,6 +366,20 @@ func (x *Call) GetTrace() string {
 	return ""
 }
 
+func (x *Call) GetMayQueue() bool {
+	if x != nil {
+		return x.MayQueue
+	}
+	return false
+}
+
+func (x *Call) GetReservedBy() uint64 {
+	if x != nil {
+		return x.ReservedBy
+	}
+	return 0
+}
+
 type ReplyBatch struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replies []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
@@ -437,9 +455,11 @@ type Reply struct {
 	// With OUTCOME_BUSY: when to come again.
 	RetryAfterMicros int64 `protobuf:"varint,6,opt,name=retry_after_micros,json=retryAfterMicros,proto3" json:"retry_after_micros,omitempty"`
 	// Bytes of the reply that follow in parts.
-	Rest          int64 `protobuf:"varint,7,opt,name=rest,proto3" json:"rest,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rest int64 `protobuf:"varint,7,opt,name=rest,proto3" json:"rest,omitempty"`
+	// With OUTCOME_BUSY: the call has waited for memory, and now has it. Send it again at once.
+	MemoryReserved bool `protobuf:"varint,8,opt,name=memory_reserved,json=memoryReserved,proto3" json:"memory_reserved,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Reply) Reset() {
@@ -519,6 +539,13 @@ func (x *Reply) GetRest() int64 {
 		return x.Rest
 	}
 	return 0
+}
+
+func (x *Reply) GetMemoryReserved() bool {
+	if x != nil {
+		return x.MemoryReserved
+	}
+	return false
 }
 
 // Asks a node who it is.
@@ -2591,7 +2618,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x04Part\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
-	"\x04rest\x18\x03 \x01(\x03R\x04rest\"\xf1\x01\n" +
+	"\x04rest\x18\x03 \x01(\x03R\x04rest\"\xaf\x02\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -2603,12 +2630,15 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x04rest\x18\b \x01(\x03R\x04rest\x12\x14\n" +
 	"\x05relay\x18\t \x01(\bR\x05relay\x12\x14\n" +
 	"\x05trace\x18\n" +
-	" \x01(\tR\x05trace\"\x7f\n" +
+	" \x01(\tR\x05trace\x12\x1b\n" +
+	"\tmay_queue\x18\v \x01(\bR\bmayQueue\x12\x1f\n" +
+	"\vreserved_by\x18\f \x01(\x04R\n" +
+	"reservedBy\"\x7f\n" +
 	"\n" +
 	"ReplyBatch\x120\n" +
 	"\areplies\x18\x01 \x03(\v2\x16.granary.node.v1.ReplyR\areplies\x12\x12\n" +
 	"\x04view\x18\x02 \x01(\x03R\x04view\x12+\n" +
-	"\x05parts\x18\x03 \x03(\v2\x15.granary.node.v1.PartR\x05parts\"\xf2\x01\n" +
+	"\x05parts\x18\x03 \x03(\v2\x15.granary.node.v1.PartR\x05parts\"\x9b\x02\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x18.granary.node.v1.OutcomeR\aoutcome\x12\x14\n" +
@@ -2617,7 +2647,8 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\vnot_applied\x18\x05 \x01(\bR\n" +
 	"notApplied\x12,\n" +
 	"\x12retry_after_micros\x18\x06 \x01(\x03R\x10retryAfterMicros\x12\x12\n" +
-	"\x04rest\x18\a \x01(\x03R\x04rest\"I\n" +
+	"\x04rest\x18\a \x01(\x03R\x04rest\x12'\n" +
+	"\x0fmemory_reserved\x18\b \x01(\bR\x0ememoryReserved\"I\n" +
 	"\vPingRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x12\n" +
 	"\x04view\x18\x02 \x01(\x03R\x04view\x12\x12\n" +

@@ -186,7 +186,8 @@ export type ScalingDecision = Message<"granary.v1.ScalingDecision"> & {
   latency?: Duration;
 
   /**
-   * Number of documents waiting to be processed that more instances would speed up.
+   * The waiting work that more instances would speed up, in short documents. A document that is slow
+   * to parse or embed counts as up to 20. MappedNode.queue_length counts each document once.
    *
    * @generated from field: int64 queue_length = 11;
    */
