@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"granary.dev/granary/internal/reload"
 )
 
 // NewServer is [Listen] for a listener that exists.
@@ -18,7 +20,7 @@ func (c *Client) SetDialer(dial func(ctx context.Context, network, addr string) 
 func (c *Client) SetBackoff(longest time.Duration) { c.backoff = longest }
 
 // TLSRecheck is how old what was read of the TLS files may be.
-const TLSRecheck = recheckFiles
+const TLSRecheck = reload.Interval
 
 // Connected tells whether the client believes that it has a connection to addr.
 func (c *Client) Connected(addr string) bool {

@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+
+	"granary.dev/granary/internal/reload"
 )
 
 // NodeName is the DNS name that every node's certificate must have as a subject alternative name. Nodes are
@@ -30,8 +32,8 @@ func TLSConfig(caFile, certFile, keyFile string, logger *slog.Logger) (client, s
 }
 
 // ReadCredential reads the files for [TLSConfigOf].
-func ReadCredential(caFile, certFile, keyFile string, logger *slog.Logger) (*Files[Credential], error) {
-	return ReadFiles(
+func ReadCredential(caFile, certFile, keyFile string, logger *slog.Logger) (*reload.Files[Credential], error) {
+	return reload.ReadFiles(
 		logger,
 		func() (Credential, error) { return readCredential(caFile, certFile, keyFile) },
 		caFile,
@@ -41,7 +43,7 @@ func ReadCredential(caFile, certFile, keyFile string, logger *slog.Logger) (*Fil
 }
 
 // TLSConfigOf is [TLSConfig] for files that were read.
-func TLSConfigOf(k *Files[Credential]) (client, server *tls.Config) {
+func TLSConfigOf(k *reload.Files[Credential]) (client, server *tls.Config) {
 	client = &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		NextProtos: []string{"h2"},

@@ -46,6 +46,7 @@ const BackupRetryWindow = 2 * time.Minute
 const (
 	EnvURL             = "GRANARY_BUCKET_URL"
 	EnvRegion          = "GRANARY_BUCKET_REGION"
+	EnvCredentials     = "GRANARY_BUCKET_CREDENTIALS"
 	EnvAccessKeyID     = "GRANARY_BUCKET_ACCESS_KEY_ID"
 	EnvSecretAccessKey = "GRANARY_BUCKET_SECRET_ACCESS_KEY"
 )
@@ -57,11 +58,10 @@ type Config struct {
 	Region           string
 	Addressing       string // as for [Locate]; default "auto"
 	CAFile           string // replaces the system's certificate authorities
-	// Credentials is called for each request, so that keys can be rotated.
-	Credentials func() Credentials
-	SpoolDir    string           // for the part that is being uploaded; default: the system's temporary directory
-	PartSize    int64            // default 16 MiB
-	Breaker     *breaker.Breaker // nil creates a private breaker without a probe
+	Credentials      CredentialSource
+	SpoolDir         string           // for the part that is being uploaded; default: the system's temporary directory
+	PartSize         int64            // default 16 MiB
+	Breaker          *breaker.Breaker // nil creates a private breaker without a probe
 }
 
 // Client reads and writes the objects below one prefix. Its keys are relative to that prefix.
@@ -233,7 +233,12 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if r.byteRange != "" {
 		req.Header.Set("Range", "bytes="+r.byteRange)
 	}
-	c.bucket.Sign(req, c.cfg.Credentials())
+
+	key, err := c.cfg.Credentials(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.bucket.Sign(req, key)
 
 	resp, err := c.http.Do(req)
 	if err != nil {

@@ -3,7 +3,7 @@
 //
 // It relies only on requests that all compatible stores implement alike: no conditional writes, batch deletes
 // or checksum trailers. It verifies the responses to range requests, and assumes no order of listings.
-// Credentials come only from the caller. Only the request signer of minio-go is used, because its client takes
+// Credentials come only from the caller. The client of minio-go is not used, because it takes
 // any XML document for an empty listing.
 package s3
 

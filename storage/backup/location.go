@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 
@@ -8,13 +9,14 @@ import (
 )
 
 // Variables names the environment variables with the address and the access key of an S3-compatible store.
-type Variables struct{ URL, Region, AccessKeyID, SecretAccessKey string }
+type Variables struct{ URL, Region, Credentials, AccessKeyID, SecretAccessKey string }
 
 // OwnVariables returns those that only backups use.
 func OwnVariables() Variables {
 	return Variables{
 		URL:             "GRANARY_BACKUP_BUCKET_URL",
 		Region:          "GRANARY_BACKUP_BUCKET_REGION",
+		Credentials:     "GRANARY_BACKUP_BUCKET_CREDENTIALS",
 		AccessKeyID:     "GRANARY_BACKUP_BUCKET_ACCESS_KEY_ID",
 		SecretAccessKey: "GRANARY_BACKUP_BUCKET_SECRET_ACCESS_KEY",
 	}
@@ -22,23 +24,38 @@ func OwnVariables() Variables {
 
 // SharedVariables returns those of source files. The two sets are never mixed, so that no key goes to the wrong store.
 func SharedVariables() Variables {
-	return Variables{s3.EnvURL, s3.EnvRegion, s3.EnvAccessKeyID, s3.EnvSecretAccessKey}
+	return Variables{s3.EnvURL, s3.EnvRegion, s3.EnvCredentials, s3.EnvAccessKeyID, s3.EnvSecretAccessKey}
 }
 
 // AreUsed reports whether any of the variables is set.
 func (v Variables) AreUsed(getenv func(string) string) bool {
-	return getenv(v.URL)+getenv(v.Region)+getenv(v.AccessKeyID)+getenv(v.SecretAccessKey) != ""
+	return getenv(v.URL)+getenv(v.Region)+getenv(v.Credentials)+getenv(v.AccessKeyID)+getenv(v.SecretAccessKey) != ""
+}
+
+// NewCredentialSource checks the variables, and returns the store's credentials. id and secret return the current
+// access key, if there is one.
+func (v Variables) NewCredentialSource(getenv func(string) string, id, secret func() string) (s3.CredentialSource, error) {
+	source, err := s3.NewCredentialSource(getenv(v.Credentials), id, secret)
+	switch {
+	case getenv(v.URL) == "" || errors.Is(err, s3.ErrNoKey):
+		return nil, fmt.Errorf("a backup in a bucket requires %s, %s and %s", v.URL, v.AccessKeyID, v.SecretAccessKey)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", v.Credentials, err)
+	}
+	return source, nil
 }
 
 // NewClient completes cfg from the variables.
 func (v Variables) NewClient(getenv func(string) string, cfg s3.Config) (*s3.Client, error) {
-	key := s3.Credentials{AccessKeyID: getenv(v.AccessKeyID), SecretAccessKey: getenv(v.SecretAccessKey)}
-	if getenv(v.URL) == "" || key.AccessKeyID == "" || key.SecretAccessKey == "" {
-		return nil, fmt.Errorf("a backup in a bucket requires %s, %s and %s", v.URL, v.AccessKeyID, v.SecretAccessKey)
+	id := func() string { return getenv(v.AccessKeyID) }
+	secret := func() string { return getenv(v.SecretAccessKey) }
+	source, err := v.NewCredentialSource(getenv, id, secret)
+	if err != nil {
+		return nil, err
 	}
 
 	cfg.Endpoint, cfg.Region = getenv(v.URL), getenv(v.Region)
-	cfg.Credentials = func() s3.Credentials { return key }
+	cfg.Credentials = source
 	return s3.New(cfg)
 }
 

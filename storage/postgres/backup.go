@@ -59,7 +59,7 @@ func (s *Store) BackupSize(ctx context.Context) (size int64, err error) {
 // Backup writes all tables from one snapshot. It uses a connection of its own without time limits.
 // It blocks no writes, but vacuum cannot remove rows that are deleted while it runs.
 func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
-	conn, err := pgx.ConnectConfig(ctx, s.crossTenant(forBackup).Config().ConnConfig)
+	conn, err := s.crossTenant(forBackup).connectApart(ctx)
 	if err != nil {
 		return readError(ctx, err)
 	}

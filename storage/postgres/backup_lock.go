@@ -15,7 +15,7 @@ const scheduleLock = 0x67726e2d73636864 // "grn-schd"
 // LockBackups makes this node the only writer of scheduled backups, or returns [backup.ErrBusy]. The lock has a
 // connection of its own, and ends with it: about two minutes after its node has vanished.
 func (s *Store) LockBackups(ctx context.Context) (backup.Lock, error) {
-	conn, err := pgx.ConnectConfig(ctx, s.crossTenant(forBackup).Config().ConnConfig)
+	conn, err := s.crossTenant(forBackup).connectApart(ctx)
 	if err != nil {
 		return nil, readError(ctx, err)
 	}

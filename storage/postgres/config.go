@@ -49,6 +49,9 @@ type Config struct {
 	// URL is the connection string: postgres://user:password@host/name, or key=value pairs. With several hosts,
 	// the one that accepts writes is used.
 	URL Secret
+	// Login is called for each new connection, so that credentials can rotate. A url replaces URL, and must pass
+	// [CheckRotation]. A password replaces the URL's. Either may be empty, and Login may be nil.
+	Login func() (url, password Secret)
 	// MaxConns bounds this node's connections; 0 means DefaultConns, and lower values are raised to MinConns. A
 	// fifth of them, at least two, are for bulk data, three for cross-tenant work, and two or three for leases
 	// and the view. With 0, the node also keeps to its share of the server's connections, see [Share].
@@ -87,17 +90,22 @@ const (
 
 func millis(d time.Duration) string { return fmt.Sprintf("%dms", d.Milliseconds()) }
 
-// parse parses the URL and applies the session settings. Errors never quote the URL, because a malformed one
-// cannot be redacted reliably.
+// parse parses the URL and applies the session settings.
 func (c Config) parse() (*pgxpool.Config, error) {
 	if c.URL == "" {
 		return nil, fmt.Errorf("%w: a database URL is required", ErrInvalid)
 	}
-	pc, err := pgxpool.ParseConfig(string(c.URL))
-	if err != nil {
-		return nil, fmt.Errorf("%w: the database URL is malformed (not shown, because it may contain a password)",
-			ErrInvalid)
+
+	var url, password Secret
+	if c.Login != nil {
+		url, password = c.Login()
 	}
+	pc, err := parseURL(string(cmp.Or(url, c.URL)))
+	if err != nil {
+		return nil, err
+	}
+	pc.ConnConfig.Password = cmp.Or(string(password), pc.ConnConfig.Password)
+
 	pc.ConnConfig.ConnectTimeout = cmp.Or(pc.ConnConfig.ConnectTimeout, connectTimeout)
 	if pc.ConnConfig.ValidateConnect == nil { // after a failover the old primary may still answer
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite

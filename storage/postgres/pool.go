@@ -44,6 +44,7 @@ type pool struct {
 	answers        atomic.Int64 // operations that have succeeded
 	queue          *connQueue   // nil unless tenants share the pool
 	shortage       shortage
+	renewLogin     func(*pgx.ConnConfig)
 	accepted       atomic.Int32 // how many connections the server accepts from all clients
 }
 
@@ -68,7 +69,13 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	pc.ConnConfig = cfg.connConfig(pc)
 
 	p := newPool(cfg, size, statement)
-	pc.BeforeConnect = p.shortage.beforeConnect
+	pc.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		if err := p.shortage.beforeConnect(ctx, c); err != nil {
+			return err
+		}
+		p.renewLogin(c)
+		return nil
+	}
 	pc.MaxConns = size
 	pc.MinConns, pc.MinIdleConns = 0, 0 // the hooks need the finished pool, so nothing may connect ahead of demand
 	pc.MaxConnLifetime, pc.MaxConnLifetimeJitter = 30*time.Minute, 5*time.Minute
@@ -100,7 +107,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 
 // newPool returns a pool that still lacks its connections.
 func newPool(cfg Config, size int32, statement time.Duration) *pool {
-	p := &pool{timeout: statement, acquireTimeout: min(connectTimeout, statement)}
+	p := &pool{timeout: statement, acquireTimeout: min(connectTimeout, statement), renewLogin: cfg.renewLogin}
 	p.shortage = shortage{
 		pool:     p,
 		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
@@ -109,6 +116,13 @@ func newPool(cfg Config, size int32, statement time.Duration) *pool {
 		released: make(chan struct{}, 1),
 	}
 	return p
+}
+
+// connectApart opens a connection with the pool's settings, which the caller owns.
+func (p *pool) connectApart(ctx context.Context) (*pgx.Conn, error) {
+	config := p.Config().ConnConfig
+	p.renewLogin(config)
+	return pgx.ConnectConfig(ctx, config)
 }
 
 // conn acquires a connection. If it fails, nothing has been sent.

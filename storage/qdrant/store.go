@@ -41,7 +41,7 @@ func Quantizations() []Quantization {
 type Config struct {
 	Address string        // host:port of its gRPC interface
 	TLS     *tls.Config   // nil: without TLS
-	APIKey  string        // "": none
+	APIKey  func() string // is called for each request; nil or "": none
 	Timeout time.Duration // of a search; 0: DefaultTimeout
 	// These settings apply to new collections.
 	Prefix       string // of collection names; "": DefaultPrefix
@@ -108,9 +108,13 @@ func Open(c Config) (*Store, error) {
 }
 
 // withKey adds the API key and the trace context to each request.
-func withKey(key string) grpc.UnaryClientInterceptor {
+func withKey(current func() string) grpc.UnaryClientInterceptor {
+	if current == nil {
+		current = func() string { return "" }
+	}
+
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if key != "" {
+		if key := current(); key != "" {
 			ctx = metadata.AppendToOutgoingContext(ctx, "api-key", key)
 		}
 		if trace := tracing.Parent(ctx); trace != "" {

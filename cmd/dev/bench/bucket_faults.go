@@ -187,14 +187,9 @@ func (l *faultLoad) report(ctx context.Context, kills int) error {
 	err = errors.Join(err, sweep.Run())
 	after, countErr := l.store.objects()
 	bucket, clientErr := s3.New(s3.Config{
-		Endpoint: l.store.url(),
-		Bucket:   "granary",
-		Credentials: func() s3.Credentials {
-			return s3.Credentials{
-				AccessKeyID:     rcloneKey,
-				SecretAccessKey: rcloneKey,
-			}
-		},
+		Endpoint:    l.store.url(),
+		Bucket:      "granary",
+		Credentials: s3.FixedKey(rcloneKey, rcloneKey),
 	})
 	if err := errors.Join(err, countErr, clientErr); err != nil {
 		return err

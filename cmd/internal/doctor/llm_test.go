@@ -5,12 +5,13 @@ import (
 
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/pipeline/service"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
 	model := answertest.Start(t, "A test [1].")
-	check := LLM(answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: answertest.Key})
+	check := LLM(answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: service.Secret(answertest.Key)})
 
 	r := &Report{Check: check}
 	check.Run(t.Context(), r)
@@ -27,7 +28,7 @@ func TestAModelThatGetsImagesMustReadOne_K8(t *testing.T) {
 			Provider:  answer.OpenAI,
 			BaseURL:   model.URL,
 			Model:     "m",
-			APIKey:    answertest.Key,
+			APIKey:    service.Secret(answertest.Key),
 			MaxImages: 3,
 		})
 

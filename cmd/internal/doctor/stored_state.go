@@ -14,23 +14,25 @@ const newerSchemaFix = "Run the release that last used this store, or a later on
 
 // A Store inspects a node's store once, for all the checks that compare the configuration with its content.
 type Store struct {
-	url postgres.Secret // empty for the embedded store
-	dir string
+	database postgres.Config // without a URL for the embedded store
+	dir      string
 
 	once       sync.Once
 	inspection postgres.Inspection // of the embedded store, only State is set
 	err        error
 }
 
-// NewStore returns PostgreSQL at url or, if that is empty, the embedded store in dir.
-func NewStore(url postgres.Secret, dir string) *Store { return &Store{url: url, dir: dir} }
+// NewStore returns PostgreSQL or, without a URL, the embedded store in dir.
+func NewStore(database postgres.Config, dir string) *Store {
+	return &Store{database: database, dir: dir}
+}
 
 func (s *Store) inspect(ctx context.Context) (postgres.Inspection, error) {
 	s.once.Do(func() {
-		if s.url == "" {
+		if s.database.URL == "" {
 			s.inspection.State, s.err = embedded.Inspect(ctx, s.dir)
 		} else {
-			s.inspection, s.err = postgres.Inspect(ctx, postgres.Config{URL: s.url})
+			s.inspection, s.err = postgres.Inspect(ctx, s.database)
 		}
 	})
 	return s.inspection, s.err

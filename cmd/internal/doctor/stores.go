@@ -153,16 +153,12 @@ func Revival(store *Store) Check {
 }
 
 // Redis logs in to Redis.
-func Redis(config func() (redis.Config, error)) Check {
+func Redis(cfg redis.Config) Check {
 	return Probe(
 		"redis",
 		"Redis",
 		"Start Redis, or correct redis.addresses, redis.password_file and redis.tls.",
 		func(ctx context.Context) error {
-			cfg, err := config()
-			if err != nil {
-				return err
-			}
 			cfg.Timeout = checkTimeout
 			client, err := redis.Open(cfg)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 func (r *Registry) Files(name string, refused func() bool) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "granary_changed_files_refused",
-		Help:        "1 while changed certificate or key files are invalid and the previous ones stay in use: api, nodes, gossip.",
+		Help:        "1 while changed certificate or key files are invalid and the previous ones stay in use: api, nodes, gossip, secrets.",
 		ConstLabels: prometheus.Labels{"files": name},
 	}, func() float64 { return boolValue(refused()) }))
 }

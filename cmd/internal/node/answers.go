@@ -13,7 +13,6 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/fetch"
-	"granary.dev/granary/internal/pipeline/service"
 )
 
 // AnswersConfig configures the LLM that writes answers.
@@ -98,7 +97,7 @@ func (c *Completed) checkAnswers() (err error) {
 	if !slices.Contains(answer.Providers(), answer.Provider(a.Provider)) {
 		return configErrorf("answers.provider: %q is not one of %s", a.Provider, joinNames(answer.Providers()))
 	}
-	if c.answerKey, err = readSecret("answers.api_key_file", a.APIKeyFile, "GRANARY_ANSWERS_API_KEY"); err != nil {
+	if c.answerKey, err = c.readSecret("answers.api_key_file", a.APIKeyFile, "GRANARY_ANSWERS_API_KEY"); err != nil {
 		return err
 	}
 	if err := c.llmConfig().Check(); err != nil {
@@ -114,7 +113,7 @@ func (c *Completed) llmConfig() answer.Config {
 		Provider:        answer.Provider(a.Provider),
 		BaseURL:         a.URL,
 		Model:           a.Model,
-		APIKey:          service.Secret(c.answerKey),
+		APIKey:          c.answerKey,
 		Timeout:         a.Timeout,
 		IdleTimeout:     a.IdleTimeout,
 		MaxTokens:       a.MaxTokens,

@@ -30,6 +30,9 @@ type BackupConfig struct {
 	Incremental bool `yaml:"incremental"`
 	// LedgerEvery is the interval between ledgers, and at most Every. Default 1h.
 	LedgerEvery time.Duration `yaml:"ledger_every"`
+	// The access key of the store in GRANARY_BACKUP_BUCKET_URL, instead of its variables.
+	AccessKeyIDFile     string `yaml:"access_key_id_file"`
+	SecretAccessKeyFile string `yaml:"secret_access_key_file"`
 }
 
 const (
@@ -62,14 +65,36 @@ func (c *Completed) checkBackup() error {
 	return nil
 }
 
+// hasBackupStore reports whether backups have another store or key than source files.
+func (c *Completed) hasBackupStore() bool {
+	return backup.OwnVariables().AreUsed(os.Getenv) || c.Backup.AccessKeyIDFile+c.Backup.SecretAccessKeyFile != ""
+}
+
+func (c *Completed) readBackupKeys() error {
+	b, variables := c.Backup, backup.OwnVariables()
+	id, idErr := c.readSecret("backup.access_key_id_file", b.AccessKeyIDFile, variables.AccessKeyID)
+	secret, err := c.readSecret("backup.secret_access_key_file", b.SecretAccessKeyFile, variables.SecretAccessKey)
+	if err := cmp.Or(idErr, err); err != nil {
+		return err
+	}
+
+	if c.backupKeys, err = variables.NewCredentialSource(os.Getenv, id.Current, secret.Current); err != nil {
+		return configErrorf("backup.directory: %w", err)
+	}
+	return nil
+}
+
 // newBackupClient completes cfg for the store of backups. That is the one of source files, unless it has its own variables.
 func (c *Completed) newBackupClient(cfg s3.Config) (*s3.Client, error) {
-	if !backup.OwnVariables().AreUsed(os.Getenv) {
-		return c.Bucket.newClient(cfg)
+	if c.backupKeys == nil {
+		return c.newBucketClient(cfg)
 	}
 
 	cfg.Addressing, cfg.CAFile = c.Bucket.Addressing, c.Bucket.CAFile
-	client, err := backup.OwnVariables().NewClient(os.Getenv, cfg)
+	cfg.Endpoint, cfg.Region = os.Getenv(backup.OwnVariables().URL), os.Getenv(backup.OwnVariables().Region)
+	cfg.Credentials = c.backupKeys
+
+	client, err := s3.New(cfg)
 	if err != nil {
 		return nil, configErrorf("backup.directory: %w", err)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
@@ -29,8 +30,9 @@ type BucketConfig struct {
 	Addressing string `yaml:"addressing"`
 	// CAFile has the authority of the store's certificate if the system does not know it.
 	CAFile string `yaml:"ca_file"`
-	// The access key; also GRANARY_BUCKET_ACCESS_KEY_ID and GRANARY_BUCKET_SECRET_ACCESS_KEY. The files
-	// are read again for each request.
+	// Credentials: keys, or aws for the IAM role of the machine; also GRANARY_BUCKET_CREDENTIALS. Default keys.
+	Credentials string `yaml:"credentials"`
+	// The access key; also GRANARY_BUCKET_ACCESS_KEY_ID and GRANARY_BUCKET_SECRET_ACCESS_KEY.
 	AccessKeyIDFile     string `yaml:"access_key_id_file"`
 	SecretAccessKeyFile string `yaml:"secret_access_key_file"`
 	// Uploads says where new source files go: bucket or database. Default bucket.
@@ -51,6 +53,7 @@ func (c *Completed) checkBucket() error {
 	b.URL = cmp.Or(b.URL, os.Getenv(s3.EnvURL))
 	b.Name = cmp.Or(b.Name, os.Getenv("GRANARY_BUCKET_NAME"))
 	b.Region = cmp.Or(b.Region, os.Getenv(s3.EnvRegion))
+	b.Credentials = cmp.Or(b.Credentials, os.Getenv(s3.EnvCredentials), s3.KindKeys)
 	b.Addressing = cmp.Or(b.Addressing, "auto")
 	b.Uploads = cmp.Or(b.Uploads, uploadsToBucket)
 	b.MinBytes = cmp.Or(b.MinBytes, bucket.DefaultMinBytes)
@@ -67,51 +70,58 @@ func (c *Completed) checkBucket() error {
 	case b.Name == "" && !backsUp && (b.URL != "" || b.Prefix != ""):
 		return configErrorf("bucket.name is required, unless backup.directory is an s3:// URL")
 	}
-	var errs []error
+
 	if b.Name != "" {
-		_, err := b.newClient(s3.Config{Bucket: b.Name, Prefix: b.Prefix})
-		errs = append(errs, err)
-	}
-	if backsUp {
-		_, err := c.newBackupClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
-		errs = append(errs, err)
-	}
-	return cmp.Or(errs...)
-}
-
-func (b *BucketConfig) credentials() (c s3.Credentials, err error) {
-	if c.AccessKeyID, err = readSecret("bucket.access_key_id_file", b.AccessKeyIDFile, s3.EnvAccessKeyID); err == nil {
-		c.SecretAccessKey, err = readSecret(
-			"bucket.secret_access_key_file",
-			b.SecretAccessKeyFile,
-			s3.EnvSecretAccessKey,
-		)
-	}
-	if err == nil && (c.AccessKeyID == "" || c.SecretAccessKey == "") {
-		err = configErrorf(
-			"bucket: an access key is required; set access_key_id_file and secret_access_key_file, or %s and %s",
-			s3.EnvAccessKeyID,
-			s3.EnvSecretAccessKey,
-		)
-	}
-	return c, err
-}
-
-// newClient completes cfg with the store's address and access key.
-func (b *BucketConfig) newClient(cfg s3.Config) (*s3.Client, error) {
-	first, keyErr := b.credentials()
-	cfg.Endpoint, cfg.Region, cfg.Addressing, cfg.CAFile = b.URL, b.Region, b.Addressing, b.CAFile
-	cfg.Credentials = func() s3.Credentials {
-		if current, err := b.credentials(); err == nil {
-			return current
+		keyErr := c.readBucketKeys()
+		if _, err := c.newBucketClient(s3.Config{Bucket: b.Name, Prefix: b.Prefix}); err != nil || keyErr != nil {
+			return cmp.Or(err, keyErr)
 		}
-		return first
 	}
+	if !backsUp {
+		return nil
+	}
+
+	var keyErr error
+	if c.hasBackupStore() {
+		if err := c.readBackupKeys(); err != nil {
+			return err
+		}
+	} else if b.Name == "" {
+		keyErr = c.readBucketKeys()
+	}
+	_, err := c.newBackupClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
+	return cmp.Or(err, keyErr)
+}
+
+func (c *Completed) readBucketKeys() error {
+	b := c.Bucket
+	id, idErr := c.readSecret("bucket.access_key_id_file", b.AccessKeyIDFile, s3.EnvAccessKeyID)
+	secret, err := c.readSecret("bucket.secret_access_key_file", b.SecretAccessKeyFile, s3.EnvSecretAccessKey)
+	if err := cmp.Or(idErr, err); err != nil {
+		return err
+	}
+
+	switch c.bucketKeys, err = s3.NewCredentialSource(b.Credentials, id.Current, secret.Current); {
+	case errors.Is(err, s3.ErrNoKey):
+		return configErrorf("bucket: %w; set access_key_id_file and secret_access_key_file, or %s and %s, "+
+			"or use an IAM role with credentials: aws", err, s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
+	case err != nil:
+		return configErrorf("bucket: %w", err)
+	}
+	return nil
+}
+
+// newBucketClient completes cfg with the store's address and credentials.
+func (c *Completed) newBucketClient(cfg s3.Config) (*s3.Client, error) {
+	b := c.Bucket
+	cfg.Endpoint, cfg.Region, cfg.Addressing, cfg.CAFile = b.URL, b.Region, b.Addressing, b.CAFile
+	cfg.Credentials = c.bucketKeys
+
 	client, err := s3.New(cfg)
 	if err != nil {
 		return nil, configErrorf("bucket: %w", err)
 	}
-	return client, keyErr
+	return client, nil
 }
 
 // newClientFunc completes a configuration with the address and the access key of a store.
@@ -146,7 +156,7 @@ func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 	}
 	n.bucket = storeops.Bucket{Allows: n.allows}
 	if b.Name != "" {
-		if cfg.Client, err = n.openBucket(b.newClient, b.Name, b.Prefix, "sources"); err != nil {
+		if cfg.Client, err = n.openBucket(n.cfg.newBucketClient, b.Name, b.Prefix, "sources"); err != nil {
 			return nil, err
 		}
 		n.bucket.Location = cfg.Client.URL("")

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/internal/reload"
 )
 
 // serverTLS returns the TLS configuration of the API and metrics ports, or nil without a certificate. The
@@ -22,10 +23,8 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 	}
 	if n.certificate == nil {
 		var err error
-		if n.certificate, err = transport.ReadFiles(n.log, func() (*tls.Certificate, error) {
-			cert, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
-			return &cert, err
-		}, t.CertFile, t.KeyFile); err != nil {
+		n.certificate, err = reload.ReadFiles(n.log, keyPairReader(t.CertFile, t.KeyFile), t.CertFile, t.KeyFile)
+		if err != nil {
 			return nil, fmt.Errorf("tls: %w", err)
 		}
 	}
@@ -54,7 +53,7 @@ func (n *Node) configureClusterTLS(out *cluster.Shared) error {
 	if k.GossipKeyFile == "" {
 		return nil
 	}
-	keys, err := transport.ReadFiles(
+	keys, err := reload.ReadFiles(
 		n.log,
 		func() ([][]byte, error) { return readGossipKeys(k.GossipKeyFile) },
 		k.GossipKeyFile,
@@ -67,7 +66,7 @@ func (n *Node) configureClusterTLS(out *cluster.Shared) error {
 }
 
 // watchFiles exports a metric that shows when changed files were rejected.
-func watchFiles[T any](m *metrics.Registry, name string, f *transport.Files[T]) error {
+func watchFiles[T any](m *metrics.Registry, name string, f *reload.Files[T]) error {
 	return m.Files(name, f.Refused)
 }
 
@@ -88,21 +87,27 @@ func clientTLS(setting, caFile string) (*tls.Config, error) {
 	return out, nil
 }
 
-// setClientCertificate adds a client certificate to c. Its files are read for each connection, so that it can
-// be renewed.
-func setClientCertificate(c *tls.Config, settings, certFile, keyFile string) error {
+// setClientCertificate adds a client certificate to c, which is reloaded when its files change.
+func setClientCertificate(files *reload.Set, c *tls.Config, settings, certFile, keyFile string) error {
 	if certFile == "" && keyFile == "" {
 		return nil
 	}
 	if certFile == "" || keyFile == "" {
 		return configErrorf("%[1]s.cert_file and %[1]s.key_file must be set together", settings)
 	}
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		own, err := tls.LoadX509KeyPair(certFile, keyFile)
-		return &own, err
-	}
-	if _, err := c.GetClientCertificate(nil); err != nil {
+
+	own, err := reload.Add(files, keyPairReader(certFile, keyFile), certFile, keyFile)
+	if err != nil {
 		return configErrorf("%s.cert_file: %w", settings, err)
 	}
+
+	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own.Current(), nil }
 	return nil
+}
+
+func keyPairReader(certFile, keyFile string) func() (*tls.Certificate, error) {
+	return func() (*tls.Certificate, error) {
+		cert, err := tls.LoadX509KeyPair(certFile, keyFile)
+		return &cert, err
+	}
 }

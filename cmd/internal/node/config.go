@@ -16,6 +16,11 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/reload"
+	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/redis"
+
 	"github.com/goccy/go-yaml"
 
 	"granary.dev/granary/cluster/protocol"
@@ -51,6 +56,10 @@ type Config struct {
 	// share, postgres://user:password@host/name; also in the environment variable
 	// GRANARY_STORE. Without it, the node runs standalone, with an embedded store in Data.
 	Store Secret `yaml:"store"`
+	// StoreFile holds that address if Store is empty; also GRANARY_STORE_FILE.
+	StoreFile string `yaml:"store_file"`
+	// StorePasswordFile holds a password that replaces the one in the address.
+	StorePasswordFile string `yaml:"store_password_file"`
 	// StoreConnections is the size of this node's connection pool, 9 to 1000. Default 20.
 	StoreConnections int `yaml:"store_connections"`
 	// Data is the directory of the embedded store, of audit records that are not shipped yet (audit/), and of
@@ -230,17 +239,24 @@ type Completed struct {
 	Config
 	Doubles Doubles
 
-	networks  []netip.Prefix
-	nat64     []netip.Prefix
-	proxy     *url.URL
-	proxies   []netip.Prefix
-	apiKey    string // of the embedding service
-	rerankKey string
-	ocrKey    string
-	speechKey string // of the transcription service
-	answerKey string
-	qdrant    qdrant.Config
-	gossip    [][]byte // keys
+	networks []netip.Prefix
+	nat64    []netip.Prefix
+	proxy    *url.URL
+	proxies  []netip.Prefix
+	gossip   [][]byte // keys
+
+	// Other services, with credentials that follow their files.
+	secrets    *reload.Set
+	apiKey     reload.Secret // of the embedding service
+	rerankKey  reload.Secret
+	ocrKey     reload.Secret
+	speechKey  reload.Secret // of the transcription service
+	answerKey  reload.Secret
+	database   postgres.Config
+	qdrant     qdrant.Config
+	redis      redis.Config
+	bucketKeys s3.CredentialSource
+	backupKeys s3.CredentialSource // nil: backups use the store of source files
 
 	metricsByDefault bool // metrics.listen was not set
 
@@ -286,7 +302,7 @@ func ParseFile(path string, data []byte) (Config, error) {
 
 // Complete checks c and fills its defaults.
 func (c Config) Complete() (Completed, error) {
-	out := Completed{Config: c}
+	out := Completed{Config: c, secrets: &reload.Set{}}
 	setDefault(&out.Data, "data")
 	setDefault(&out.Listen, "127.0.0.1:8080")
 	setDefault(&out.LogLevel, "info")
@@ -302,9 +318,7 @@ func (c Config) Complete() (Completed, error) {
 			out.Tier = string(settings.TierEnterprise)
 		}
 	}
-	if out.Store == "" {
-		out.Store = Secret(os.Getenv("GRANARY_STORE"))
-	}
+	storeErr := out.readStore()
 	if c.Dev && out.Store == "" {
 		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, devserver.KeyFile))
 	}
@@ -316,6 +330,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultRedis()
 	out.defaultCluster()
 	return out, errors.Join(
+		storeErr,
 		out.checkBasics(),
 		out.checkFetch(),
 		out.checkAudit(),

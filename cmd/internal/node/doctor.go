@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,7 +21,6 @@ import (
 	"granary.dev/granary/internal/s3"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 )
 
@@ -58,7 +56,7 @@ func CheckConfig(ctx context.Context, file, data string, dev bool) ([]*v1.Findin
 	if !c.isCluster() {
 		isFull = embedded.IsFull
 	}
-	store := doctor.NewStore(c.Store, c.Data)
+	store := doctor.NewStore(c.database, c.Data)
 	checks := slices.Concat(
 		[]doctor.Check{configurationCheck(subject, "", nil), doctor.Disk("disk", c.Data, isFull)},
 		c.checks(store, true),
@@ -94,7 +92,7 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	out = append(out, doctor.Revival(store))
 	add(inBucket, bucketCheck(c.newBackupClient, "backups", backupBucket, backupPrefix))
 	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory, nil))
-	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.clientConfig))
+	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.redis))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
 	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))
 	add(
@@ -145,23 +143,7 @@ func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
 }
 
 // redactor lists the secrets that a service could quote in an error.
-func (c *Completed) redactor() doctor.Redactor {
-	bucket, _ := c.Bucket.credentials()
-	redis, _ := readSecret("", c.Redis.PasswordFile, redisPasswordEnv)
-	return doctor.Redactor{
-		c.apiKey,
-		c.rerankKey,
-		c.ocrKey,
-		c.speechKey,
-		c.answerKey,
-		c.qdrant.APIKey,
-		bucket.AccessKeyID,
-		bucket.SecretAccessKey,
-		os.Getenv(backup.OwnVariables().AccessKeyID),
-		os.Getenv(backup.OwnVariables().SecretAccessKey),
-		redis,
-	}
-}
+func (c *Completed) redactor() doctor.Redactor { return c.secrets.Values() }
 
 // diagnostics connects a running node to package doctor.
 type diagnostics struct{ n *Node }
@@ -199,7 +181,7 @@ func (d diagnostics) checks() []doctor.Check {
 		isFull = func(string) bool { return n.isDiskFull() }
 	}
 
-	store := doctor.NewStore(n.cfg.Store, n.cfg.Data)
+	store := doctor.NewStore(n.cfg.database, n.cfg.Data)
 	out := append(n.cfg.checks(store, false),
 		doctor.Disk("disk", n.cfg.Data, isFull),
 		doctor.BucketStatus(cmp.Or(n.bucket.Location, "not configured"), n.bucket.Check),

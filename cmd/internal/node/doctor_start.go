@@ -39,9 +39,9 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 
 	var openBucket func() (*s3.Client, error)
 	if c.Bucket.Name != "" {
-		checks = append(checks, bucketCheck(c.Bucket.newClient, "bucket", c.Bucket.Name, c.Bucket.Prefix))
+		checks = append(checks, bucketCheck(c.newBucketClient, "bucket", c.Bucket.Name, c.Bucket.Prefix))
 		openBucket = func() (*s3.Client, error) {
-			return c.Bucket.newClient(s3.Config{Bucket: c.Bucket.Name, Prefix: c.Bucket.Prefix})
+			return c.newBucketClient(s3.Config{Bucket: c.Bucket.Name, Prefix: c.Bucket.Prefix})
 		}
 	}
 	checks = append(checks, doctor.SourceFiles(store, openBucket))

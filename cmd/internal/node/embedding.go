@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/hub"
-	"granary.dev/granary/internal/pipeline/service"
 )
 
 // EmbedderConfig configures the embedding model.
@@ -80,26 +78,13 @@ func (c *Completed) checkEmbedding() (err error) {
 	if e.Model == "" || e.Dims <= 0 {
 		return configErrorf("embedding: %s requires model and dims", e.Provider)
 	}
-	if c.apiKey, err = readSecret("embedding.api_key_file", e.APIKeyFile, "GRANARY_EMBEDDING_API_KEY"); err != nil {
+	if c.apiKey, err = c.readSecret("embedding.api_key_file", e.APIKeyFile, "GRANARY_EMBEDDING_API_KEY"); err != nil {
 		return err
 	}
 	if err := c.embedderConfig().Check(); err != nil {
 		return configErrorf("embedding: %w", err)
 	}
 	return nil
-}
-
-// readSecret reads a key or password from a file or, if file is empty, from an environment variable. setting
-// names the file in errors.
-func readSecret(setting, file, variable string) (string, error) {
-	if file == "" {
-		return os.Getenv(variable), nil
-	}
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return "", configErrorf("%s: %w", setting, err)
-	}
-	return strings.TrimSpace(string(data)), nil
 }
 
 func joinNames[T ~string](kinds []T) string {
@@ -117,7 +102,7 @@ func (c *Completed) embedderConfig() embed.RemoteConfig {
 		Service:       embed.Service(e.Provider),
 		BaseURL:       e.URL,
 		APIVersion:    e.APIVersion,
-		APIKey:        service.Secret(c.apiKey),
+		APIKey:        c.apiKey,
 		Model:         e.Model,
 		Dims:          e.Dims,
 		Batch:         e.Batch,

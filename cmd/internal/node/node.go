@@ -14,7 +14,6 @@ import (
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/cluster"
-	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/devserver"
@@ -36,6 +35,7 @@ import (
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/reload"
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
@@ -106,8 +106,8 @@ type Node struct {
 	// The API. All are nil or zero on a node without the gateway role.
 	gateway     *gateway.Gateway
 	listener    net.Listener
-	port        *net.TCPListener                   // listener without TLS
-	certificate *transport.Files[*tls.Certificate] // nil: no TLS
+	port        *net.TCPListener                // listener without TLS
+	certificate *reload.Files[*tls.Certificate] // nil: no TLS
 	ready       func(context.Context) error
 	writable    func() error
 	served      chan error
@@ -155,6 +155,7 @@ func (n *Node) startParts(ctx context.Context) error {
 		// Metrics start early and stop late, so that a node that waits for its database can be observed.
 		n.startMetrics,
 		n.startTracing,
+		n.watchSecrets,
 
 		n.prepareLocalModels,
 		n.startBreakers,

@@ -55,7 +55,7 @@ func (c *Completed) checkOCR() (err error) {
 	if _, err := service.Address(o.URL); err != nil {
 		return configErrorf("ocr.url: %w", err)
 	}
-	c.ocrKey, err = readSecret("ocr.api_key_file", o.APIKeyFile, "GRANARY_OCR_API_KEY")
+	c.ocrKey, err = c.readSecret("ocr.api_key_file", o.APIKeyFile, "GRANARY_OCR_API_KEY")
 	return err
 }
 
@@ -67,7 +67,7 @@ func (o OCRConfig) usesService() bool {
 func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func(), error) {
 	o := c.OCR
 	if o.usesService() {
-		s := ocr.NewService(o.URL, service.Secret(c.ocrKey), o.Languages, o.PageTime)
+		s := ocr.NewService(o.URL, c.ocrKey, o.Languages, o.PageTime)
 		return s, s.Close, nil
 	}
 	switch path, err := exec.LookPath("tesseract"); {

@@ -23,7 +23,7 @@ type RedisConfig struct {
 	// Database is the number of the database.
 	Database int `yaml:"database"`
 	// User and the password in PasswordFile, or in the environment variable
-	// GRANARY_REDIS_PASSWORD. The file is read again for each connection.
+	// GRANARY_REDIS_PASSWORD.
 	User         string `yaml:"user"`
 	PasswordFile string `yaml:"password_file"`
 	// SentinelPasswordFile holds the password of the Sentinels.
@@ -32,8 +32,7 @@ type RedisConfig struct {
 	// system does not know it.
 	TLS    bool   `yaml:"tls"`
 	CAFile string `yaml:"ca_file"`
-	// CertFile and KeyFile (PEM) are the client certificate. They are read
-	// again for each connection.
+	// CertFile and KeyFile (PEM) are the client certificate.
 	CertFile string `yaml:"cert_file"`
 	KeyFile  string `yaml:"key_file"`
 	// PoolSize limits the connections to each server. Default: 10 for each CPU.
@@ -70,18 +69,21 @@ func (c *Completed) checkRedis() error {
 	if !r.TLS && (r.CAFile != "" || r.CertFile != "" || r.KeyFile != "") {
 		return configErrorf("redis.ca_file, cert_file and key_file require tls: true")
 	}
-	config, err := r.clientConfig()
+	config, err := c.redisConfig()
 	if err != nil {
 		return err
 	}
 	if err := config.Check(); err != nil {
 		return configErrorf("redis: %w", err)
 	}
+
+	c.redis = config
 	return nil
 }
 
-// clientConfig returns the configuration of the Redis client.
-func (r *RedisConfig) clientConfig() (redis.Config, error) {
+// redisConfig returns the configuration of the Redis client.
+func (c *Completed) redisConfig() (redis.Config, error) {
+	r := c.Redis
 	out := redis.Config{
 		Addresses: r.Addresses,
 		Master:    r.Master,
@@ -91,31 +93,25 @@ func (r *RedisConfig) clientConfig() (redis.Config, error) {
 		Prefix:    r.Prefix,
 		Timeout:   r.Timeout,
 	}
-	password, err := readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv)
+	password, err := c.readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv)
 	if err != nil {
 		return out, err
 	}
-	if password != "" {
-		out.Login = func() (string, string) {
-			// The password may have been rotated. If the file is unreadable, use the first one.
-			if now, err := readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv); err == nil {
-				return r.User, now
-			}
-			return r.User, password
-		}
+	if password.Current() != "" {
+		out.Login = func() (string, string) { return r.User, password.Current() }
 	} else if r.User != "" {
 		return out, configErrorf("redis.user requires redis.password_file or %s", redisPasswordEnv)
 	}
 	if r.SentinelPasswordFile != "" {
-		sentinel, err := readSecret("redis.sentinel_password_file", r.SentinelPasswordFile, redisPasswordEnv)
+		sentinel, err := c.readSecret("redis.sentinel_password_file", r.SentinelPasswordFile, redisPasswordEnv)
 		if err != nil {
 			return out, err
 		}
-		out.SentinelLogin = func() (string, string) { return "", sentinel }
+		out.SentinelLogin = func() (string, string) { return "", sentinel.Current() }
 	}
 	if r.TLS {
 		if out.TLS, err = clientTLS("redis.ca_file", r.CAFile); err == nil {
-			err = setClientCertificate(out.TLS, "redis", r.CertFile, r.KeyFile)
+			err = setClientCertificate(c.secrets, out.TLS, "redis", r.CertFile, r.KeyFile)
 		}
 		if err != nil {
 			return out, err
@@ -126,12 +122,9 @@ func (r *RedisConfig) clientConfig() (redis.Config, error) {
 
 // startRedis adds Redis as the cache's second level. The node works while Redis is unavailable, also at
 // startup.
-func (n *Node) startRedis(context.Context) error {
+func (n *Node) startRedis(context.Context) (err error) {
 	if len(n.cfg.Redis.Addresses) > 0 {
-		config, err := n.cfg.Redis.clientConfig()
-		if err != nil {
-			return err
-		}
+		config := n.cfg.redis
 		calls := map[string]*breaker.Breaker{
 			"get": n.breakers.For("cache", "get"),
 			"set": n.breakers.For("cache", "set"),

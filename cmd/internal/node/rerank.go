@@ -7,7 +7,6 @@ import (
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/pipeline/rerank"
-	"granary.dev/granary/internal/pipeline/service"
 )
 
 // RerankConfig names a service or a local model that reorders the best hits.
@@ -38,7 +37,7 @@ func (c *Completed) checkRerank() (err error) {
 		return configErrorf("rerank.provider: %q is not one of local, %s",
 			c.Rerank.Provider, joinNames(rerank.Providers()))
 	}
-	if c.rerankKey, err = readSecret("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
+	if c.rerankKey, err = c.readSecret("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
 		return err
 	}
 	if err := c.rerankerConfig().Check(); err != nil {
@@ -54,7 +53,7 @@ func (c *Completed) rerankerConfig() rerank.Config {
 		Provider: rerank.Provider(r.Provider),
 		BaseURL:  r.URL,
 		Model:    r.Model,
-		APIKey:   service.Secret(c.rerankKey),
+		APIKey:   c.rerankKey,
 		Timeout:  r.Timeout,
 	}
 }

@@ -120,7 +120,9 @@ func CompleteForServe(cfg Config) (Completed, error) {
 	}
 
 	out, err := cfg.Complete()
-	setDefault(&out.answerKey, llm.APIKey)
+	if out.answerKey.Current() == "" && llm.APIKey != "" {
+		out.answerKey = out.secrets.Fixed(llm.APIKey)
+	}
 	return out, err
 }
 

@@ -1,12 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
 
 	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/reload"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
@@ -25,6 +28,33 @@ type Store interface {
 	storeapi.TTLStore
 	storeapi.FileStore
 	Close() error
+}
+
+// readStore finds the database's URL and password.
+func (c *Completed) readStore() (err error) {
+	var address reload.Secret
+	if file := cmp.Or(c.StoreFile, os.Getenv("GRANARY_STORE_FILE")); file != "" && c.Store == "" {
+		if address, err = c.secrets.ReadSecret(file, postgres.CheckRotation); err != nil {
+			return configErrorf("store_file: %w", err)
+		}
+
+		// Without a URL, the node would start alone, with an empty embedded store.
+		if c.Store = Secret(address.Current()); c.Store == "" {
+			return configErrorf("store_file: %s is empty", file)
+		}
+	}
+
+	c.Store = cmp.Or(c.Store, Secret(os.Getenv("GRANARY_STORE")))
+	if c.Store == "" && c.StorePasswordFile != "" {
+		return configErrorf("store_password_file requires store or store_file")
+	}
+
+	password, err := c.readSecret("store_password_file", c.StorePasswordFile, "")
+	c.database = postgres.Config{
+		URL:   c.Store,
+		Login: func() (Secret, Secret) { return Secret(address.Current()), Secret(password.Current()) },
+	}
+	return err
 }
 
 // openStore opens PostgreSQL or the embedded store, adds the bucket and encryption, and loads the keys that
@@ -98,6 +128,7 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 	err = n.retryWhileUnreachable(ctx, func() error {
 		db, err = postgres.Open(ctx, postgres.Config{
 			URL:      n.cfg.Store,
+			Login:    n.cfg.database.Login,
 			Logger:   n.log,
 			LeaseTTL: n.cfg.Cluster.Lease,
 			MaxConns: n.cfg.StoreConnections,

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/internal/otlp"
+	"granary.dev/granary/internal/reload"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -59,7 +60,7 @@ func (c *Completed) checkTracing() error {
 		}
 		return nil
 	}
-	out, err := t.exporterConfig()
+	out, err := t.exporterConfig(c.secrets)
 	switch {
 	case err == nil:
 		out.Node, out.Version = c.Node, version()
@@ -73,7 +74,7 @@ func (c *Completed) checkTracing() error {
 }
 
 // exporterConfig combines the settings with the environment.
-func (t *TracingConfig) exporterConfig() (c otlp.Config, err error) {
+func (t *TracingConfig) exporterConfig(files *reload.Set) (c otlp.Config, err error) {
 	var problems []error
 	note := func(setting, variable string, err error) {
 		if err != nil {
@@ -87,13 +88,7 @@ func (t *TracingConfig) exporterConfig() (c otlp.Config, err error) {
 	note("tracing.protocol", "OTEL_EXPORTER_OTLP_PROTOCOL", err)
 	c.Sampling, err = t.sampling()
 	note("tracing.sample", "OTEL_TRACES_SAMPLER", err)
-	headers := otelValue("HEADERS")
-	if t.HeadersFile != "" {
-		data, err := os.ReadFile(t.HeadersFile)
-		note("tracing.headers_file", "OTEL_EXPORTER_OTLP_HEADERS", err)
-		headers = string(data)
-	}
-	c.Headers, err = otlp.ParseHeaders(headers)
+	c.Headers, err = t.readHeaders(files)
 	note("tracing.headers_file", "OTEL_EXPORTER_OTLP_HEADERS", err)
 	c.TLS, err = clientTLS("tracing.ca_file", cmp.Or(t.CAFile, otelValue("CERTIFICATE")))
 	if err != nil {
@@ -101,11 +96,34 @@ func (t *TracingConfig) exporterConfig() (c otlp.Config, err error) {
 	}
 	cert, key := cmp.Or(t.CertFile, otelValue("CLIENT_CERTIFICATE")), cmp.Or(t.KeyFile, otelValue("CLIENT_KEY"))
 	if err == nil && (cert != "" || key != "") {
-		own, err := tls.LoadX509KeyPair(cert, key)
+		own, err := reload.Add(files, keyPairReader(cert, key), cert, key)
 		note("tracing.cert_file and tracing.key_file", "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _KEY", err)
-		c.TLS.Certificates = []tls.Certificate{own}
+		c.TLS.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return own.Current(), nil
+		}
 	}
 	return c, errors.Join(problems...)
+}
+
+// readHeaders returns a function for the current headers.
+func (t *TracingConfig) readHeaders(files *reload.Set) (current func() otlp.Headers, err error) {
+	check := func(_, text string) error {
+		_, err := otlp.ParseHeaders(text)
+		return err
+	}
+
+	text := files.Fixed(otelValue("HEADERS"))
+	if t.HeadersFile != "" {
+		if text, err = files.ReadSecret(t.HeadersFile, check); err != nil {
+			return nil, err
+		}
+	}
+
+	current = func() otlp.Headers {
+		headers, _ := otlp.ParseHeaders(text.Current()) // checked when it was read
+		return headers
+	}
+	return current, check("", text.Current())
 }
 
 func (t *TracingConfig) sampling() (otlp.Sampling, error) {

@@ -70,7 +70,7 @@ func (c *Completed) checkTranscription() (err error) {
 	if _, err := service.Address(t.URL); err != nil {
 		return configErrorf("transcription.url: %w", err)
 	}
-	c.speechKey, err = readSecret("transcription.api_key_file", t.APIKeyFile, "GRANARY_TRANSCRIPTION_API_KEY")
+	c.speechKey, err = c.readSecret("transcription.api_key_file", t.APIKeyFile, "GRANARY_TRANSCRIPTION_API_KEY")
 	return err
 }
 
@@ -79,7 +79,7 @@ func (c *Completed) newTranscriber(pool *sandbox.Pool, scratchDir string) (*tran
 	return transcribe.New(transcribe.Config{
 		URL:         t.URL,
 		Model:       t.Model,
-		Key:         service.Secret(c.speechKey),
+		Key:         c.speechKey,
 		Language:    t.Language,
 		Format:      t.ResponseFormat,
 		PartTime:    t.PartTime,

@@ -84,9 +84,13 @@ func (c *Completed) checkQdrant() (err error) {
 	if q.Timeout < 0 {
 		return configErrorf("qdrant.timeout: %v must not be negative", q.Timeout)
 	}
-	if c.qdrant.APIKey, err = readSecret("qdrant.api_key_file", q.APIKeyFile, "GRANARY_QDRANT_API_KEY"); err != nil {
+
+	key, err := c.readSecret("qdrant.api_key_file", q.APIKeyFile, "GRANARY_QDRANT_API_KEY")
+	if err != nil {
 		return err
 	}
+	c.qdrant.APIKey = key.Current
+
 	if u.Scheme == "https" {
 		c.qdrant.TLS, err = clientTLS("qdrant.ca_file", q.CAFile)
 		return err

@@ -27,8 +27,8 @@ const (
 type Config struct {
 	Address  Address
 	Protocol Protocol
-	Headers  Headers     // sent with each request
-	TLS      *tls.Config // nil uses the system trust store; ignored for http://
+	Headers  func() Headers // is called for each export; may be nil
+	TLS      *tls.Config    // nil uses the system trust store; ignored for http://
 	Sampling Sampling
 
 	Node, Version string // identify the sender in the resource attributes

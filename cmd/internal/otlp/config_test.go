@@ -43,7 +43,7 @@ func TestHeadersAreReadAndNeverShown(t *testing.T) {
 		t.Errorf("%d headers, %v", len(got), err)
 	}
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q"} {
-		if text := fmt.Sprintf(verb, Config{Headers: got}); strings.Contains(text, "sesame") {
+		if text := fmt.Sprintf(verb, got); strings.Contains(text, "sesame") {
 			t.Errorf("%s shows %s", verb, text)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
@@ -64,7 +66,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
 
-	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers}
+	out := &exporter{SpanExporter: to, log: log, headers: c.Headers}
 	out.exportCtx, out.cancelExports = context.WithCancel(context.Background())
 	s := &Sender{out: out, closeIdle: closeIdle, share: c.Sampling.Share}
 	sampler := sdk.ParentBased(sdk.AlwaysSample())
@@ -87,7 +89,8 @@ func (c Config) client() (client otlptrace.Client, closeIdle func()) {
 	if c.Protocol == GRPC {
 		options := []otlptracegrpc.Option{
 			otlptracegrpc.WithEndpoint(c.Address.Host),
-			otlptracegrpc.WithHeaders(c.Headers),
+			otlptracegrpc.WithHeaders(nil), // not those of the environment
+			otlptracegrpc.WithDialOption(grpc.WithUnaryInterceptor(addMetadata)),
 		}
 		if c.Address.Secure {
 			options = append(options, otlptracegrpc.WithTLSCredentials(credentials.NewTLS(c.TLS)))
@@ -110,9 +113,9 @@ func (c Config) client() (client otlptrace.Client, closeIdle func()) {
 	options := []otlptracehttp.Option{
 		otlptracehttp.WithEndpoint(c.Address.Host),
 		otlptracehttp.WithURLPath(c.Address.Path),
-		otlptracehttp.WithHeaders(c.Headers),
+		otlptracehttp.WithHeaders(nil), // not those of the environment
 		otlptracehttp.WithHTTPClient(
-			&http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: noRedirects},
+			&http.Client{Transport: headerTransport{transport}, Timeout: requestTimeout, CheckRedirect: noRedirects},
 		),
 	}
 	if !c.Address.Secure {
@@ -148,7 +151,7 @@ func (s *Sender) Stop(ctx context.Context) {
 type exporter struct {
 	sdk.SpanExporter
 	log     *slog.Logger
-	secrets Headers
+	headers func() Headers
 
 	exportCtx     context.Context // cancels all requests
 	cancelExports context.CancelFunc
@@ -165,7 +168,12 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 	defer cancel()
 	defer context.AfterFunc(e.exportCtx, cancel)()
 
-	err := e.SpanExporter.ExportSpans(ctx, spans)
+	var headers Headers
+	if e.headers != nil {
+		headers = e.headers()
+	}
+
+	err := e.SpanExporter.ExportSpans(context.WithValue(ctx, headersKey{}, headers), spans)
 	if err == nil {
 		e.sent.Add(int64(len(spans)))
 		if e.failing {
@@ -177,16 +185,16 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 
 	if !e.failing || time.Since(e.lastWarning) > warnInterval {
 		e.failing, e.lastWarning = true, time.Now()
-		e.log.Warn("failed to export traces; spans are dropped", "error", e.redact(err))
+		e.log.Warn("failed to export traces; spans are dropped", "error", headers.redact(err))
 	}
 
 	return nil
 }
 
 // redact formats err without the header values, which a receiver may have echoed.
-func (e *exporter) redact(err error) string {
+func (h Headers) redact(err error) string {
 	text := err.Error()
-	for _, secret := range e.secrets {
+	for _, secret := range h {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, redacted)
 		}

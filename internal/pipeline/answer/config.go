@@ -73,7 +73,7 @@ type Config struct {
 	Provider    Provider
 	BaseURL     string // without "/chat/completions"; "" uses the provider's default
 	Model       string // the provider's model name
-	APIKey      service.Secret
+	APIKey      service.Key
 	Timeout     time.Duration // total time limit of an answer
 	IdleTimeout time.Duration // idle timeout, including the time to the first token
 	MaxTokens   int           // maximum answer length

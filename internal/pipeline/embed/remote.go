@@ -41,14 +41,14 @@ const DefaultTimeout = 10 * time.Minute
 
 // RemoteConfig describes an embedding service.
 type RemoteConfig struct {
-	Service    Service        // OpenAI if ""
-	BaseURL    string         // e.g. "https://api.openai.com/v1"; "" uses the provider's default
-	APIVersion string         // Azure only
-	APIKey     service.Secret // empty for servers without one
-	Model      string         // the provider's model name
-	Dims       int            // vector length; responses with another length are rejected
-	Batch      int            // maximum texts per request; 64 if 0
-	Timeout    time.Duration  // upper limit of a request; DefaultTimeout if 0
+	Service    Service       // OpenAI if ""
+	BaseURL    string        // e.g. "https://api.openai.com/v1"; "" uses the provider's default
+	APIVersion string        // Azure only
+	APIKey     service.Key   // empty for servers without one
+	Model      string        // the provider's model name
+	Dims       int           // vector length; responses with another length are rejected
+	Batch      int           // maximum texts per request; 64 if 0
+	Timeout    time.Duration // upper limit of a request; DefaultTimeout if 0
 
 	// QueryPrefix and PassagePrefix are prepended to texts. Nil selects the model's known prefix,
 	// or none if Service is OpenAI, whose texts have always been sent unchanged.

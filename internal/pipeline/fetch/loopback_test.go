@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 func TestM6_OneErrorNamesTheFlagThatAllowsALocalSite(t *testing.T) {
@@ -61,7 +62,7 @@ func TestM6_ATenantsLLMIsGuardedWhenItIsDialled(t *testing.T) {
 		Provider:        answer.OpenAI,
 		BaseURL:         "http://llm.test:" + address.Port() + "/v1",
 		Model:           "small",
-		APIKey:          answertest.Key,
+		APIKey:          service.Secret(answertest.Key),
 		TenantTransport: f.Client().Transport,
 	})
 	if err != nil {

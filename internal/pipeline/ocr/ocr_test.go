@@ -23,6 +23,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // The test binary is its own worker.
@@ -130,7 +131,7 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 		_, _ = fmt.Fprint(w, `{"text": "Roggen\fHafer\f"}`)
 	}))
 	defer server.Close()
-	p, by := newPool(t), NewService(server.URL, "hush", []string{"deu"}, time.Minute)
+	p, by := newPool(t), NewService(server.URL, service.Secret("hush"), []string{"deu"}, time.Minute)
 	defer by.Close()
 	if out, err := read(t, p, by, data); err != nil || out.Text != "Roggen\n\nHafer" || out.Blocks[1].Page != 2 {
 		t.Errorf("%+v, %v", out, err)
@@ -167,7 +168,7 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"text": "Grain Rye Oats Sacks 12 9", "words": words})
 	}))
 	defer server.Close()
-	by := NewService(server.URL, "", nil, time.Minute)
+	by := NewService(server.URL, nil, nil, time.Minute)
 	defer by.Close()
 	if out, err := read(
 		t,

@@ -21,7 +21,7 @@ type Service struct {
 }
 
 // NewService makes a client of the service at an address that [service.Address] accepts.
-func NewService(address string, key service.Secret, languages []string, pageTime time.Duration) *Service {
+func NewService(address string, key service.Key, languages []string, pageTime time.Duration) *Service {
 	client := service.Client{
 		Name:     "OCR service",
 		Settings: "ocr",

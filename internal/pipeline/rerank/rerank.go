@@ -57,7 +57,7 @@ type Config struct {
 	Provider Provider
 	BaseURL  string // without "/rerank"; "" uses the provider's default
 	Model    string // the provider's model name; TEI serves only one
-	APIKey   service.Secret
+	APIKey   service.Key
 	Timeout  time.Duration // DefaultTimeout if 0
 	Log      *slog.Logger  // logs outages and recoveries
 	Breakers *breaker.Set  // shows outages to operators; may be nil

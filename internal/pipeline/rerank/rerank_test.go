@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/service"
 )
 
 // Each service gets its own request format, and its response is parsed whatever its field names.
@@ -47,7 +48,7 @@ func TestEachServiceGetsItsRequestFormat(t *testing.T) {
 				_, _ = w.Write([]byte(c.answer))
 			}))
 			defer server.Close()
-			c.config.BaseURL, c.config.APIKey = server.URL+c.config.BaseURL, "key"
+			c.config.BaseURL, c.config.APIKey = server.URL+c.config.BaseURL, service.Secret("key")
 			r, err := New(c.config)
 			if err != nil {
 				t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"granary.dev/granary/client/backoff"
@@ -28,7 +29,7 @@ type Client struct {
 
 	Endpoint  string
 	Model     string
-	Key       Secret // "": none
+	Key       Key    // nil: none
 	KeyHeader string // "" sends the key as a bearer token
 
 	// TenantTransport is set if a tenant chose the service, and guards its address. Such a service sees no trace,
@@ -41,6 +42,10 @@ type Client struct {
 
 // Open makes a client ready.
 func (c Client) Open() *Client {
+	if c.Key == nil {
+		c.Key = Secret("")
+	}
+
 	var transport http.RoundTripper = &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		ForceAttemptHTTP2:   true,
@@ -173,14 +178,25 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 	if trace := tracing.Parent(ctx); trace != "" && !c.isTenants() {
 		req.Header.Set(tracing.Header, trace) // the operator configured this service, so it may see the trace
 	}
-	switch {
-	case c.Key == "":
+	switch key := c.Key.Current(); {
+	case key == "":
 	case c.KeyHeader != "":
-		req.Header.Set(c.KeyHeader, string(c.Key))
+		req.Header.Set(c.KeyHeader, key)
 	default:
-		req.Header.Set("Authorization", "Bearer "+string(c.Key))
+		req.Header.Set("Authorization", "Bearer "+key)
 	}
 	return req, nil
+}
+
+// keyOf returns the key that a request was sent with, which may have been rotated since.
+func (c *Client) keyOf(req *http.Request) Secret {
+	switch {
+	case req == nil:
+		return Secret(c.Key.Current())
+	case c.KeyHeader != "":
+		return Secret(req.Header.Get(c.KeyHeader))
+	}
+	return Secret(strings.TrimPrefix(req.Header.Get("Authorization"), "Bearer "))
 }
 
 // BadResponse returns the error for a malformed response.
@@ -220,7 +236,7 @@ func (c *Client) TransportError(parent, within context.Context, err error) error
 
 // statusError returns the error for a status other than 200.
 func (c *Client) statusError(resp *http.Response) error {
-	status := readStatusError(resp.StatusCode, resp.Body, c.Key)
+	status := readStatusError(resp.StatusCode, resp.Body, c.keyOf(resp.Request))
 	var cause error = status
 	if after, ok := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Now(), maxRetryAfter); ok {
 		cause = &RetryAfterError{After: after, Err: cause}

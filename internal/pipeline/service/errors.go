@@ -54,10 +54,16 @@ func IsTransient(err error) bool {
 	return transport
 }
 
+// A Key is an API key. It is asked for each request, so that it can rotate.
+type Key interface{ Current() string }
+
 // Secret is a string that prints as [redacted]. Convert it to use it.
 type Secret string
 
 const redacted = "[redacted]"
+
+// Current implements [Key].
+func (s Secret) Current() string { return string(s) }
 
 // String implements fmt.Stringer.
 func (s Secret) String() string { return redacted }

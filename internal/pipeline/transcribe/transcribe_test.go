@@ -22,9 +22,12 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/service"
 	fake "granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 	"granary.dev/granary/internal/pipeline/transcript"
 )
+
+const testKey = service.Secret(fake.Key)
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "parse-worker" {
@@ -57,7 +60,7 @@ func newTestEnv(t *testing.T, edit ...func(*Config)) *testEnv {
 	cfg := Config{
 		URL:         service.URL,
 		Model:       fake.Whisper,
-		Key:         fake.Key,
+		Key:         testKey,
 		PartTime:    DefaultPartTime,
 		Timeout:     DefaultTimeout,
 		MaxDuration: DefaultMaxDuration,
@@ -463,7 +466,7 @@ func TestWithoutAModelTheServiceGetsOneThatItHas_K8(t *testing.T) {
 	}
 
 	service := fake.Start(t)
-	transcriber, err := New(Config{URL: service.URL, Key: fake.Key, Language: "de", Timeout: DefaultTimeout})
+	transcriber, err := New(Config{URL: service.URL, Key: testKey, Language: "de", Timeout: DefaultTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ const untimedPartTime = 30 * time.Second
 type Config struct {
 	URL      string
 	Model    string // "" chooses one that suits the service
-	Key      service.Secret
+	Key      service.Key
 	Language string // ISO 639-1 code; "" lets the service detect it
 	Format   string // response format; "" tries the best one for the model, and then [FormatPlain]
 

@@ -84,17 +84,12 @@ func ClientWithPartSize(t testing.TB, endpoint, prefix string, partSize int64) *
 	t.Helper()
 	breakers := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.Bucket: {Failures: 1 << 20}}})
 	c, err := s3.New(s3.Config{
-		Endpoint: endpoint,
-		Bucket:   Bucket,
-		Prefix:   prefix,
-		PartSize: partSize,
-		Breaker:  breakers.For(breaker.Bucket, "test"),
-		Credentials: func() s3.Credentials {
-			return s3.Credentials{
-				AccessKeyID:     "test-key",
-				SecretAccessKey: "secret",
-			}
-		},
+		Endpoint:    endpoint,
+		Bucket:      Bucket,
+		Prefix:      prefix,
+		PartSize:    partSize,
+		Breaker:     breakers.For(breaker.Bucket, "test"),
+		Credentials: s3.FixedKey("test-key", "secret"),
 	})
 	if err != nil {
 		t.Fatal(err)
