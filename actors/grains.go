@@ -260,6 +260,9 @@ func (g *Grains) MultiSearcher() *multisearch.Coordinator {
 	}
 }
 
+// LocalModels returns the downloaded models that the node offers, or nil if it uses an embedding service.
+func (g *Grains) LocalModels() *models.Local { return g.searcher.Models.Local }
+
 // MissingModels returns the local models that a knowledge base has needed on this node, and that it lacks.
 func (g *Grains) MissingModels() []string { return g.searcher.Models.Local.Missing() }
 

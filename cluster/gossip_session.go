@@ -120,6 +120,7 @@ func (s *membership) meta(view int64, draining bool) gossip.Meta {
 		Version:  s.cfg.Version,
 		Format:   s.cfg.Format,
 		Slots:    s.offeredSlots(),
+		HasModel: s.cfg.HasModel != nil && s.cfg.HasModel(),
 		Draining: draining,
 		Healthy:  s.stats.healthy(),
 		Load:     s.load(),

@@ -74,6 +74,8 @@ type Shared struct {
 	Load func() float64
 	// Usage returns what the grains have recently used of this node. If it is nil, only an unhealthy node sheds any.
 	Usage func() map[Identity]Usage
+	// HasModel tells other nodes whether this one runs its downloaded embedding model. It may be nil.
+	HasModel func() bool
 	// MemoryLimit is the bytes that the working sets of all grains should fit into; 0: no limit.
 	MemoryLimit int64
 	// MayMoveGrains reports whether all nodes know overrides for single grains. Otherwise, or if it is nil, load

@@ -19,13 +19,13 @@ type LocalConfig struct {
 
 // Local is the set of downloaded models. A nil *Local is empty.
 type Local struct {
-	byName  map[string]*Model // by id, and by the name without its fingerprint
-	first   *Model            // for new knowledge bases; may be nil
 	interim *Model
 	format  func() int
 	log     *slog.Logger
 
-	mu      sync.Mutex
+	mu      sync.RWMutex
+	byName  map[string]*Model // by id, and by the name without its fingerprint
+	first   *Model            // for new knowledge bases; may be nil
 	missing map[string]*Model
 }
 
@@ -39,23 +39,45 @@ func NewLocal(c LocalConfig, interim Embedder, format func() int, log *slog.Logg
 		log:     log,
 	}
 	for _, e := range c.Embedders {
-		m := &Model{Embedder: e, Interim: l.interim}
-		l.byName[m.Name()], l.byName[embed.LocalName(m.Name())] = m, m
+		l.add(e)
 	}
 	l.first = l.byName[c.Initial]
 	return l
+}
+
+func (l *Local) add(e Embedder) *Model {
+	m := &Model{Embedder: e, Interim: l.interim}
+	l.byName[m.Name()], l.byName[embed.LocalName(m.Name())] = m, m
+	delete(l.missing, m.Name())
+	return m
+}
+
+// SetInitial offers a model that has arrived after the start, and gives it to new knowledge bases.
+func (l *Local) SetInitial(e Embedder) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.first = l.add(e)
+}
+
+func (l *Local) find(name string) *Model {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.byName[name]
 }
 
 // enabled reports whether knowledge bases may start to use local models. Nodes of earlier releases would
 // replace such a model with their own.
 func (l *Local) enabled() bool { return l != nil && kb.Allows(l.format(), kb.FeatureLocalModels) }
 
-func (l *Local) offers(name string) bool { return l.enabled() && l.byName[name] != nil }
+func (l *Local) offers(name string) bool { return l.enabled() && l.find(name) != nil }
 
 func (l *Local) initial() *Model {
 	if !l.enabled() {
 		return nil
 	}
+
+	l.mu.RLock()
+	defer l.mu.RUnlock()
 	return l.first
 }
 
@@ -64,15 +86,18 @@ func (l *Local) named(name string) *Model {
 	if l == nil {
 		return nil
 	}
-	if m := l.byName[name]; m != nil || embed.LocalName(name) == "" {
+	if m := l.find(name); m != nil || embed.LocalName(name) == "" {
 		return m
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if m := l.byName[name]; m != nil { // it has just arrived
+		return m
+	}
 	if l.missing[name] == nil {
 		err := embed.MissingModelError(name)
 		l.log.Error(
-			"a knowledge base uses an embedding model that this node lacks; pull the model and restart the node",
+			"a knowledge base uses an embedding model that this node lacks; see docs/runbooks/model-missing.md",
 			"model",
 			name,
 		)

@@ -155,7 +155,7 @@ func (m *Model) IsInProcess() bool {
 func (s *Set) FindInProcess(id string) *Model {
 	candidates := []*Model{s.Default, s.Legacy}
 	if s.Local != nil {
-		candidates = append(candidates, s.Local.byName[id])
+		candidates = append(candidates, s.Local.find(id))
 	}
 
 	for _, m := range candidates {

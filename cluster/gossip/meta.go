@@ -30,6 +30,7 @@ type Meta struct {
 	View     int64   // version of the view that it acts on
 	Format   int     // newest journal format that it supports; 0 for the first release
 	Slots    int     // that it offers for the processing steps of other nodes
+	HasModel bool    // it runs the downloaded embedding model of its configuration
 
 	// Memory is the working set of its grains, and MemoryLimit what it has for that, in bytes. Both are 0 up to 0.5.0.
 	Memory, MemoryLimit int64
@@ -61,6 +62,7 @@ const (
 
 	fieldMemory      protowire.Number = 20
 	fieldMemoryLimit protowire.Number = 21
+	fieldHasModel    protowire.Number = 22
 )
 
 // encode returns the wire form, or [ErrMetaTooLong]. Fields that change while a node runs have a fixed size, so
@@ -94,6 +96,7 @@ func (a announcement) encode() ([]byte, error) {
 	flag(fieldLeaving, a.leaving)
 	b = protowire.AppendVarint(protowire.AppendTag(b, fieldFormat, protowire.VarintType), uint64(a.Format))
 	fixed(fieldSlots, int64(a.Slots))
+	flag(fieldHasModel, a.HasModel)
 	if a.MemoryLimit != 0 || a.Memory != 0 {
 		fixed(fieldMemory, a.Memory)
 		fixed(fieldMemoryLimit, a.MemoryLimit)
@@ -188,6 +191,8 @@ func (a *announcement) flag(num protowire.Number, v bool) {
 		a.Draining = v
 	case fieldHealthy:
 		a.Healthy = v
+	case fieldHasModel:
+		a.HasModel = v
 	case fieldLeaving:
 		a.leaving = v
 	}

@@ -69,6 +69,15 @@ groups:
           summary: "The embedding service is unavailable on {{ $labels.instance }}; searches fall back to keyword search."
           runbook_url: docs/runbooks/embedding-unavailable.md
 
+      - alert: GranaryModelMissing
+        expr: granary_models_missing > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "An embedding model is missing on {{ $labels.instance }}."
+          runbook_url: docs/runbooks/model-missing.md
+
       - alert: GranaryServiceAway
         # The database, the bucket, the embedding service and the vector store have separate alerts.
         expr: granary_breaker_open{operation!="embedding", service!~"database|bucket|vector_store"} == 1

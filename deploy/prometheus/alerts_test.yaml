@@ -3,6 +3,18 @@ rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
+  - name: a model stays missing
+    interval: 1m
+    input_series:
+      - {series: 'granary_models_missing{job="granary", instance="n1"}', values: '1x20'}
+      - {series: 'granary_models_missing{job="granary", instance="n2"}', values: '1x2 0x18'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: GranaryModelMissing
+        exp_alerts:
+          - exp_labels: {job: granary, instance: n1, severity: warning}
+            exp_annotations: {summary: 'An embedding model is missing on n1.', runbook_url: docs/runbooks/model-missing.md}
+
   - name: a healthy node fires no alert
     interval: 1m
     input_series:
@@ -48,6 +60,7 @@ tests:
       - {eval_time: 30m, alertname: GranaryDatabaseRewound, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryClusterPaused, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryEmbeddingAway, exp_alerts: []}
+      - {eval_time: 30m, alertname: GranaryModelMissing, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryServiceAway, exp_alerts: []}
       - {eval_time: 2m, alertname: GranaryVectorStoreAway, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryVectorStoreAway, exp_alerts: []}

@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/cmd/internal/lifecycle"
@@ -22,32 +21,20 @@ import (
 type Loader struct {
 	Cache      hub.Cache
 	Wanted     string           // the name of the model for new knowledge bases; empty: none
+	Revision   string           // the commit that it must have; empty: any cached one, or else the default
 	IsRequired bool             // the built-in model may not replace the wanted one
 	Parts      *lifecycle.Parts // closes the models when the node stops
 	Logger     *slog.Logger
-}
 
-// Pull downloads the wanted model if the cache lacks it, unless HF_HUB_OFFLINE is true. It fails only if ctx ends.
-func (l Loader) Pull(ctx context.Context) error {
-	if offline, _ := strconv.ParseBool(os.Getenv("HF_HUB_OFFLINE")); offline || l.Wanted == "" {
-		return nil
-	}
-	if _, err := l.Cache.Find(l.Wanted); !errors.Is(err, hub.ErrNotFound) {
-		return nil
-	}
-
-	l.Logger.Info("downloading the embedding model", "model", l.Wanted)
-	options := hub.PullOptions{Endpoint: os.Getenv("HF_ENDPOINT"), Token: os.Getenv("HF_TOKEN")}
-
-	// A failure is only logged, because Open decides whether the node can do without the model.
-	if _, err := l.Cache.Pull(ctx, l.Wanted, options); err != nil && ctx.Err() == nil {
-		l.Logger.Warn("failed to download the embedding model; continuing without it", "model", l.Wanted, "error", err)
-	}
-	return ctx.Err()
+	late      lifecycle.Parts // closes a model that is loaded after the start
+	isPending atomic.Bool     // a download has failed, and is being retried
+	isLoaded  atomic.Bool     // the node runs the wanted model
 }
 
 // Open returns the cached models. It downloads nothing, and fails only if a required model is missing or unusable.
-func (l Loader) Open() (*models.LocalConfig, error) {
+func (l *Loader) Open() (*models.LocalConfig, error) {
+	l.Parts.Push("downloaded model", l.late.Stop)
+
 	cached, err := l.Cache.List()
 	if err != nil {
 		l.Logger.Warn("some cached models are unusable", "error", err)
@@ -55,9 +42,11 @@ func (l Loader) Open() (*models.LocalConfig, error) {
 
 	var initial *embed.Local
 	if l.Wanted != "" {
-		switch initial, err = l.loadNow(l.Wanted); {
+		switch initial, err = l.loadWanted(l.Parts); {
 		case err != nil && l.IsRequired:
 			return nil, err
+		case err != nil && l.Revision != "" && errors.Is(err, hub.ErrNotFound):
+			l.Logger.Warn("new knowledge bases use the built-in model", "error", err)
 		case err != nil && !errors.Is(err, hub.ErrNotFound):
 			l.Logger.Error("the recommended model is unusable; new knowledge bases use the built-in model",
 				"error", err)
@@ -72,43 +61,52 @@ func (l Loader) Open() (*models.LocalConfig, error) {
 			continue
 		}
 		if initial == nil || initial.Model() != embed.LocalID(m.Name, m.Fingerprint) {
-			out.Embedders = append(out.Embedders, l.loadLazily(m))
+			out.Embedders = append(out.Embedders, loadLazily(m, l.Parts))
 		}
 	}
 
 	if initial != nil {
 		out.Embedders = append(out.Embedders, initial)
 		out.Initial = initial.Model()
-		l.Logger.Info("new knowledge bases use a local embedding model", "model", out.Initial)
+		l.markLoaded(initial)
 	}
 	return out, nil
 }
 
-// loadNow loads a model now, so that a damaged one is found at startup.
-func (l Loader) loadNow(name string) (*embed.Local, error) {
-	m, err := l.Cache.Find(name)
+// HasWanted reports whether the node runs the wanted model.
+func (l *Loader) HasWanted() bool { return l.isLoaded.Load() }
+
+func (l *Loader) markLoaded(wanted *embed.Local) {
+	l.isLoaded.Store(true)
+	l.isPending.Store(false)
+	l.Logger.Info("new knowledge bases use a local embedding model", "model", wanted.Model())
+}
+
+// loadWanted loads the wanted model now, so that a damaged one is found before it is offered.
+func (l *Loader) loadWanted(parts *lifecycle.Parts) (*embed.Local, error) {
+	m, err := l.Cache.FindRevision(l.Wanted, l.Revision)
 	if err != nil {
 		return nil, err
 	}
 	if m.Kind != transformer.Embedder {
-		return nil, fmt.Errorf("%s is a %s, not an embedding model", name, m.Kind)
+		return nil, fmt.Errorf("%s is a %s, not an embedding model", l.Wanted, m.Kind)
 	}
 
-	local := l.loadLazily(m)
+	local := loadLazily(m, parts)
 	if _, err := local.Scale(); err != nil {
 		return nil, errors.Unwrap(err)
 	}
 	return local, nil
 }
 
-// loadLazily returns an embedder that loads its model on first use. The model is closed when the node stops.
-func (l Loader) loadLazily(m hub.Model) *embed.Local {
+// loadLazily returns an embedder that loads its model on first use. The model is closed when parts stop.
+func loadLazily(m hub.Model, parts *lifecycle.Parts) *embed.Local {
 	// The first use may race with the stop, and must not load a model that nobody would close.
 	var mu sync.Mutex
 	var loaded *transformer.Model
 	stopped := false
 
-	l.Parts.Push("model "+m.Name, func(context.Context) error {
+	parts.Push("model "+m.Name, func(context.Context) error {
 		mu.Lock()
 		defer mu.Unlock()
 

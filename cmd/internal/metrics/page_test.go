@@ -72,6 +72,7 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 		r.Recovery(func() bool { return false }, func() int64 { return 0 }),
 		r.Files("api", func() bool { return false }),
 		r.Certificate("api", time.Now),
+		r.MissingModels(func() int { return 0 }),
 		r.DatabaseWritable(func() bool { return true }),
 		r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
 		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),

@@ -60,7 +60,8 @@ func (c commands) pull() *cobra.Command {
 model, ` + hub.Recommended + `.
 
 An interrupted download resumes. Pulling a cached model updates it, and repairs damaged files. A
-knowledge base needs the exact weights that it was indexed with, so use --revision to pin them.
+knowledge base needs the exact weights that it was indexed with, so the tested models are pinned to
+a commit. Use --revision to pin any other.
 
 HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and gated models.`,
 		Example: `  granary model pull
@@ -90,7 +91,7 @@ HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and g
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&revision, "revision", "main", "branch, tag or commit of the model")
+	cmd.Flags().StringVar(&revision, "revision", "", "branch, tag or commit (default: a tested model's pinned commit, otherwise main)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

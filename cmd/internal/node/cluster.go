@@ -59,6 +59,7 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 		PeerTimeout:   n.cfg.Doubles.PeerTimeout,
 		Table:         n.cfg.Doubles.Table,
 	}
+	out.HasModel = n.localModels.HasWanted
 	out.Usage = n.grainUsage
 	out.MemoryLimit = n.grains.Stats().Indexes.Limit
 	out.MayMoveGrains = func() bool { return n.allows(kb.FeatureKnowledgeBaseMoves) }

@@ -27,6 +27,8 @@ type EmbedderConfig struct {
 	// Model and Dims are needed for every service. With local, Model is a name on the hub or a folder.
 	Model string `yaml:"model"`
 	Dims  int    `yaml:"dims"`
+	// Revision is the commit of the local model on the hub. Default: the cached one, or else [hub.PinnedRevision].
+	Revision string `yaml:"revision"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_EMBEDDING_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
 	// APIVersion of Azure.
@@ -67,6 +69,9 @@ func (c *Completed) checkEmbedding() (err error) {
 	}
 	if e.Provider == localProvider {
 		setDefault(&c.Embedding.Model, hub.Recommended)
+	}
+	if e.Revision != "" && (!hub.IsCommit(e.Revision) || c.wantedModel() == "") {
+		return configErrorf("embedding.revision must be the full hash of a commit, and requires the provider auto or local")
 	}
 	if !e.isService() {
 		return nil

@@ -55,7 +55,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.startCheckpoints()
 	n.startMeters()
 	n.spawn("load meter", n.clusterOps.MeasureLoad)
-	return nil
+	return n.watchLocalModels()
 }
 
 func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err error) {
@@ -242,7 +242,7 @@ func (n *Node) startCluster(ctx context.Context) error {
 		return err
 	}
 
-	n.probe.Join(n.cluster, n.cfg.hasRole(clusterops.RoleHost))
+	n.probe.Join(n.cluster, n.cfg.hasRole(clusterops.RoleHost), n.checkModelForRollout)
 	return nil
 }
 

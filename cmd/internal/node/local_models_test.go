@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"granary.dev/granary/internal/pipeline/hub/hubtest"
+
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -168,5 +170,43 @@ func TestAClusterEmbedsQueriesWhereTheyArriveAndReportsAMissingModel_N4(t *testi
 	})
 	if g := servingGeneration(t, bare.Clients, kb); g.GetModel() != id || g.GetBuiltCount() != 1 {
 		t.Errorf("serving %v", g)
+	}
+}
+
+func TestANodeWithoutItsModelHoldsUpARolloutUntilTheHubIsBack_H4(t *testing.T) {
+	mirror := hubtest.Start(t)
+	t.Setenv("HF_ENDPOINT", mirror.URL)
+	t.Setenv("HF_TOKEN", "")
+	t.Setenv("HF_HUB_OFFLINE", "")
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	isReady := func(base string) bool {
+		request := ok(http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/ready", nil))(t)
+		response, err := http.DefaultClient.Do(request)
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	}
+
+	c := nodetest.StartCluster(t, pg.Database(t), 1, func(cfg *node.Config) {
+		cfg.ModelsDir, cfg.PullModel = t.TempDir(), true
+	})
+	bare := c.Nodes[0]
+	probe := "http://" + bare.MetricsAddr()
+	nodetest.Await(t, "an installation that never had the model is ready", func() bool { return isReady(probe) })
+
+	cache, id := cacheWithRecommended(t)
+	c.Settle(bare, c.Add(func(cfg *node.Config) { cfg.ModelsDir = cache }))
+	nodetest.Await(t, "the rollout is held up", func() bool { return !isReady(probe) })
+	if missing := bare.Metrics(t).Sum("granary_models_missing"); missing != 1 || !isReady(bare.URL) {
+		t.Errorf("%v models are missing, and the API is ready: %v", missing, isReady(bare.URL))
+	}
+
+	mirror.Publish(t, hub.Recommended, filepath.Join(cache, hub.Recommended))
+	mirror.Publish(t, hub.Recommended, transformertest.Write(t, "bert", transformer.Embedder)) // main moves on
+	nodetest.Await(t, "the rollout goes on", func() bool { return isReady(probe) })
+
+	kb := c.KBs(bare, "dev", "notes", 1)[0]
+	bare.CreateKB(t, kb)
+	missing := bare.Metrics(t).Sum("granary_models_missing")
+	if got := servingGeneration(t, bare.Clients, kb).GetModel(); got != id || missing != 0 {
+		t.Errorf("the model is %s, want %s; %v are missing", got, id, missing)
 	}
 }

@@ -74,7 +74,7 @@ type Node struct {
 
 	// Models.
 	llms        llms
-	localModels localmodels.Loader
+	localModels *localmodels.Loader
 
 	// Caches.
 	cache *cache.Cache  // nil: caching is off

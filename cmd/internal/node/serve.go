@@ -73,6 +73,7 @@ OLLAMA_MODEL.`,
 		"listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
 	f.BoolVar(&flags.PullModel, "pull-model", false,
 		"download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
+	f.StringVar(&flags.Embedding.Revision, "model-revision", "", "commit of the embedding model on the hub")
 	f.BoolVar(&flags.Fetch.AllowLoopback, "allow-loopback", false,
 		"let tenants' websites, connectors, webhooks and LLMs reach any port of this machine")
 	f.StringVar(&flags.Answers.Provider, "llm-provider", "",
@@ -135,6 +136,7 @@ func overrideWithFlags(cfg, flags *Config) {
 	cfg.LogFormat = cmp.Or(flags.LogFormat, cfg.LogFormat)
 	cfg.Node = cmp.Or(flags.Node, cfg.Node)
 	cfg.Store = cmp.Or(flags.Store, cfg.Store)
+	cfg.Embedding.Revision = cmp.Or(flags.Embedding.Revision, cfg.Embedding.Revision)
 	cfg.Metrics.Listen = cmp.Or(flags.Metrics.Listen, cfg.Metrics.Listen)
 
 	cfg.Cluster.Gossip = cmp.Or(flags.Cluster.Gossip, cfg.Cluster.Gossip)

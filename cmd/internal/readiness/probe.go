@@ -17,10 +17,13 @@ type Probe struct {
 	cluster  atomic.Pointer[cluster.Node] // nil until it has started
 	isHost   atomic.Bool
 	stopping atomic.Bool
+
+	checkModel func() error // set before cluster
 }
 
-// Join records that the node has started its part of the cluster.
-func (p *Probe) Join(c *cluster.Node, isHost bool) {
+// Join records that the node has started its part of the cluster. checkModel fails while it waits for its model.
+func (p *Probe) Join(c *cluster.Node, isHost bool, checkModel func() error) {
+	p.checkModel = checkModel
 	p.isHost.Store(isHost)
 	p.cluster.Store(c)
 }
@@ -28,8 +31,8 @@ func (p *Probe) Join(c *cluster.Node, isHost bool) {
 // HasJoined reports whether Join was called.
 func (p *Probe) HasJoined() bool { return p.cluster.Load() != nil }
 
-// Ready returns nil when a rolling restart may stop the next node: this one owns its partitions, and none is
-// moving.
+// Ready returns nil when a rolling restart may stop the next node: this one has its model and owns its partitions,
+// and none is moving.
 func (p *Probe) Ready() error {
 	c := p.cluster.Load()
 	switch {
@@ -37,7 +40,12 @@ func (p *Probe) Ready() error {
 		return errors.New("the node is shutting down")
 	case c == nil:
 		return errors.New("the node is starting")
-	case !p.isHost.Load():
+	}
+
+	if err := p.checkModel(); err != nil {
+		return err
+	}
+	if !p.isHost.Load() {
 		return nil // it has neither partitions nor a lease
 	}
 

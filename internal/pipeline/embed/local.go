@@ -50,7 +50,7 @@ func MissingModelError(id string) *pipeline.Error {
 		Reason:    ReasonModelMissing,
 		Retryable: true,
 		Message: fmt.Sprintf(
-			"the server lacks the embedding model %s; an operator must run \"granary model pull %s\" and restart it",
+			"the server lacks the embedding model %s; unless it is downloading it, an operator must run \"granary model pull %s\" and restart it",
 			id,
 			LocalName(id),
 		),

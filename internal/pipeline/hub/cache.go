@@ -138,6 +138,16 @@ func (c Cache) Find(name string) (Model, error) {
 	return m, nil
 }
 
+// FindRevision is [Cache.Find] for one commit of a model, or for any if commit is empty.
+func (c Cache) FindRevision(name, commit string) (Model, error) {
+	m, err := c.Find(name)
+	isAbsent := errors.Is(err, ErrNotFound) || err == nil && m.Revision != commit
+	if commit != "" && isAbsent {
+		return Model{}, fmt.Errorf("%s: %w with this revision; run \"granary model pull %[1]s --revision %[3]s\"", name, ErrNotFound, commit)
+	}
+	return m, err
+}
+
 func (c Cache) describeFolder(path string) (Model, error) {
 	dir, err := filepath.Abs(path)
 	if err != nil {

@@ -31,7 +31,7 @@ type Progress struct {
 type PullOptions struct {
 	Endpoint string // the value of HF_ENDPOINT; "" for [DefaultEndpoint]
 	Token    string // the value of HF_TOKEN, for private and gated models
-	Revision string // a branch, tag or commit; "" for main
+	Revision string // a branch, tag or commit; "" for [PinnedRevision], or else main
 	Client   *http.Client
 	Progress func(Progress) // called often, on the goroutine of Pull
 }

@@ -58,12 +58,17 @@ func openRepository(ctx context.Context, name string, o PullOptions) (*repositor
 	var revision struct {
 		Commit string `json:"sha"`
 	}
-	if err := r.getJSON(ctx, "/revision/"+url.PathEscape(cmp.Or(o.Revision, "main")), &revision); err != nil {
+	wanted := cmp.Or(o.Revision, PinnedRevision(name), "main")
+	if err := r.getJSON(ctx, "/revision/"+url.PathEscape(wanted), &revision); err != nil {
 		return nil, err
 	}
 	if !validCommit.MatchString(revision.Commit) {
 		return nil, fmt.Errorf("%s: the hub's response names no commit; check HF_ENDPOINT", name)
 	}
+	if IsCommit(wanted) && revision.Commit != wanted {
+		return nil, fmt.Errorf("%s: the hub offers the commit %s instead of %s; check HF_ENDPOINT", name, revision.Commit, wanted)
+	}
+
 	r.commit = revision.Commit
 	if err := r.getJSON(ctx, "/tree/"+r.commit+"?recursive=true", &r.files); err != nil {
 		return nil, err
@@ -112,7 +117,7 @@ func (r *repository) get(ctx context.Context, path string, offset int64) (*http.
 	case http.StatusOK, http.StatusPartialContent:
 		return response, nil
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
-		err = fmt.Errorf("%w (HTTP %d); check its name, and set HF_TOKEN if it is private or gated",
+		err = fmt.Errorf("%w (HTTP %d); check its name and revision, and set HF_TOKEN if it is private or gated",
 			ErrNotOnHub, response.StatusCode)
 	default:
 		err = fmt.Errorf("the hub responded with HTTP %d; try again later", response.StatusCode)

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/pipeline/hub"
 )
 
 // Hub serves the models that were published to it. Like the real one, it redirects requests for
@@ -48,7 +50,7 @@ func Start(t testing.TB) *Hub {
 	return h
 }
 
-// Publish makes a folder the latest commit of a model, and returns the commit.
+// Publish makes a folder the latest commit of a model, and returns the commit. A pinned model's first commit is its pin.
 func (h *Hub) Publish(t testing.TB, name, dir string) string {
 	t.Helper()
 	files := map[string][]byte{}
@@ -64,6 +66,9 @@ func (h *Hub) Publish(t testing.TB, name, dir string) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	commit := fmt.Sprintf("%040x", len(h.commits)+1)
+	if pin := hub.PinnedRevision(name); pin != "" && h.commits[pin] == nil {
+		commit = pin
+	}
 	h.heads[name], h.commits[commit] = commit, files
 	return commit
 }
