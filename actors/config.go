@@ -106,6 +106,8 @@ type Models struct {
 	// Reranker reorders the results of a search. It may be nil.
 	Reranker retrieval.Reranker
 
+	// PrefixedEmbedder is Embedder with prefixes that only new knowledge bases get. It may be nil.
+	PrefixedEmbedder models.Embedder
 	// LocalModels are offered in addition to Embedder, which must be the built-in model. It may be nil.
 	LocalModels *models.LocalConfig
 	// Outage reports whether Embedder is unavailable. Nil means that it never is.

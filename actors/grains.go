@@ -61,6 +61,9 @@ func New(d Config) *Grains {
 		Default: &models.Model{Embedder: d.Embedder, Rescorer: d.Rescorer, Outage: d.Outage},
 		Allows:  g.core.Allows,
 	}
+	if d.PrefixedEmbedder != nil {
+		offered.Prefixed = &models.Model{Embedder: d.PrefixedEmbedder, Outage: d.Outage}
+	}
 	if d.LegacyEmbedder != nil {
 		offered.Legacy = &models.Model{Embedder: d.LegacyEmbedder}
 	}

@@ -44,7 +44,7 @@ func (b *base) chooseModel(own settings.Config, tenantDefault *string) string {
 	if m := tenantDefault; offered.IsLocal(current) || m != nil && *m == current && offered.Offers(*m) {
 		return current
 	}
-	return offered.Default.Name()
+	return offered.DefaultFor(current).Name()
 }
 
 func (r *rebuilder) targetModel(own settings.Config) string {

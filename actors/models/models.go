@@ -95,13 +95,34 @@ func (m *Model) EstimateDimensions() int {
 type Set struct {
 	Default *Model // of knowledge bases that use no other
 	Legacy  *Model // of the first release, kept for knowledge bases that use it; nil: none
+	// Prefixed is Default with the prefixes that earlier releases did not add; nil: there are none.
+	Prefixed *Model
 	// Allows reports whether all nodes know a feature. Those of the first release offer Legacy only.
 	Allows func(kb.Feature) bool
 	Local  *Local // nil: the node uses an embedding service
 }
 
 // Initial returns the model of new knowledge bases.
-func (s *Set) Initial() *Model { return cmp.Or(s.Local.initial(), s.Default) }
+func (s *Set) Initial() *Model { return cmp.Or(s.Local.initial(), s.preferred()) }
+
+// DefaultFor returns the model of a knowledge base that names none, and has the model current. It neither gets nor
+// loses prefixes without a request.
+func (s *Set) DefaultFor(current string) *Model {
+	if current == s.Default.Name() || s.isPrefixed(current) {
+		return s.Named(current)
+	}
+	return s.preferred()
+}
+
+// preferred waits with the prefixed model until no node of an earlier release can replace it with its own.
+func (s *Set) preferred() *Model {
+	if s.Prefixed != nil && s.Allows(kb.FeaturePrefixedModels) {
+		return s.Prefixed
+	}
+	return s.Default
+}
+
+func (s *Set) isPrefixed(name string) bool { return s.Prefixed != nil && name == s.Prefixed.Name() }
 
 // Of returns the model of a knowledge base. If this node no longer offers it, that is the default.
 func (s *Set) Of(k *kb.KB) *Model {
@@ -120,6 +141,9 @@ func (s *Set) Named(name string) *Model {
 	if m := cmp.Or(s.external(name), s.Local.named(name)); m != nil {
 		return m
 	}
+	if s.isPrefixed(name) {
+		return s.Prefixed
+	}
 	if s.Legacy != nil && name == s.Legacy.Name() {
 		return s.Legacy
 	}
@@ -130,6 +154,7 @@ func (s *Set) Named(name string) *Model {
 func (s *Set) Offers(name string) bool {
 	return name == s.Default.Name() && (s.Legacy == nil || s.Allows(kb.FeatureReindexing)) ||
 		s.Legacy != nil && name == s.Legacy.Name() ||
+		s.isPrefixed(name) && s.Allows(kb.FeaturePrefixedModels) ||
 		s.Local.offers(name) ||
 		settings.IsExternalModel(name) ||
 		name == settings.NoModel

@@ -172,6 +172,9 @@ func (n *Node) newModels() (m actors.Models, err error) {
 	if remote, ok := m.Embedder.(*embed.Remote); ok {
 		m.EmbedSlots = sched.NewScheduler(0)
 		m.Outage = remote.Outage
+		if prefixed := remote.Prefixed(); prefixed != nil {
+			m.PrefixedEmbedder = prefixed
+		}
 	}
 
 	if e := n.cfg.Embedding; !e.isService() && e.SecondModel == builtin {

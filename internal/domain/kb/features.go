@@ -65,6 +65,7 @@ const (
 	FeatureChunkLinks
 	FeatureConversationEdits
 	FeatureTableDeclarations
+	FeaturePrefixedModels
 	FeatureWarningsFilter
 	FeatureIdentities
 
@@ -143,6 +144,7 @@ var features = [featureCount]struct {
 	FeatureChunkLinks:        {FormatSeventh, "keeping the hyperlinks of documents"},
 	FeatureConversationEdits: {FormatSeventh, "renaming conversations, and replacing their turns"},
 	FeatureTableDeclarations: {FormatSeventh, "declarations of tables"},
+	FeaturePrefixedModels:    {FormatSeventh, "the prefixes of EmbeddingGemma and Qwen3 Embedding"},
 	FeatureWarningsFilter:    {FormatSeventh, "selecting the documents that have warnings"},
 
 	FeatureIdentities: {

@@ -106,8 +106,8 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 
 func (c *RemoteConfig) fillPrefixes() {
 	var query, passage string
-	if c.Service != OpenAI && roles[c.Service][0] == "" {
-		query, passage = prefixesOf(c.Model)
+	if c.Service.takesPrefixes() {
+		query, passage = prefixesOf(prefixes, c.Model)
 	}
 	if c.QueryPrefix == nil {
 		c.QueryPrefix = &query
@@ -139,8 +139,14 @@ type Remote struct {
 	// Batches coalesces the documents that wait for the service.
 	Batches Batches
 
-	config RemoteConfig
-	id     string
+	config   RemoteConfig
+	id       string
+	prefixed *Remote
+	*connection
+}
+
+// connection is the clients of a service, and what is known about its limits and health.
+type connection struct {
 	client *service.Client
 	native *service.Client // nil if the service has no native API
 	limits adaptiveLimits
@@ -156,8 +162,8 @@ type Remote struct {
 }
 
 // NewRemote checks the configuration; it does not call the service.
-func NewRemote(config RemoteConfig) (*Remote, error) {
-	config, endpoint, err := config.complete()
+func NewRemote(written RemoteConfig) (*Remote, error) {
+	config, endpoint, err := written.complete()
 	if err != nil {
 		return nil, err
 	}
@@ -174,11 +180,12 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 		client.KeyHeader = "Api-Key"
 	}
 	r := &Remote{
-		config:  config,
-		id:      config.id(),
-		client:  client.Open(),
-		queries: fair.New(fair.ForService("embedding")),
+		config:     config,
+		id:         config.id(),
+		connection: &connection{client: client.Open(), queries: fair.New(fair.ForService("embedding"))},
 	}
+	r.prefixed = r.newPrefixed(written)
+
 	if address := config.Service.nativeEndpoint(endpoint); address != "" {
 		r.native, r.variant.native = r.client.At(address), true
 	}
