@@ -65,8 +65,12 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 		return nil, err
 	}
 	// Orientation detection takes as long as recognition, and most pages are upright.
-	t.readAgain(ctx, p, languages, psmAutoOrient, pages, page.lowConfidence)
-	t.readAgain(ctx, p, languages, psmBlock, pages, page.isFigures)
+	if err := t.readAgain(ctx, p, languages, psmAutoOrient, pages, page.lowConfidence); err != nil {
+		return nil, err
+	}
+	if err := t.readAgain(ctx, p, languages, psmBlock, pages, page.isFigures); err != nil {
+		return nil, err
+	}
 	out := make([]parse.Recognized, len(pages))
 	for i, p := range pages {
 		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.lowConfidence(), Words: p.words}
@@ -82,11 +86,17 @@ func (t *Tesseract) readAgain(
 	languages, mode string,
 	pages []page,
 	needs func(page) bool,
-) {
+) error {
 	if !slices.ContainsFunc(pages, needs) {
-		return
+		return nil
 	}
-	again, _ := t.read(ctx, p, languages, mode) // on failure, keep the first result
+
+	// After any other failure, the first result is the best that there is.
+	again, err := t.read(ctx, p, languages, mode)
+	if errors.Is(err, sandbox.ErrInterrupted) {
+		return err
+	}
+
 	for i := range min(len(pages), len(again)) {
 		if needs(pages[i]) && 10*again[i].sure >= 9*pages[i].sure {
 			if mode == psmBlock {
@@ -95,6 +105,7 @@ func (t *Tesseract) readAgain(
 			pages[i] = again[i]
 		}
 	}
+	return nil
 }
 
 func (t *Tesseract) read(ctx context.Context, p parse.Picture, languages, mode string) ([]page, error) {

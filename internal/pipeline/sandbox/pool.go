@@ -255,6 +255,9 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 	if a.broken == nil || a.failed != nil { // the answer came before the axe, the parser panicked, or the source failed
 		return a, false, a.failed
 	}
+	if v == verdictNone && !starved && w.wasInterrupted(a.broken) {
+		return answer{}, used, interrupted(w.cmd.ProcessState)
+	}
 	return answer{}, used, p.causeOf(ctx, v, a.broken, starved)
 }
 

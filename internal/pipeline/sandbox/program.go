@@ -22,6 +22,9 @@ type Program struct {
 	CPUTime time.Duration // it may take thrice as long by the clock
 	Output  int           // most bytes
 
+	// SignalStatus is the exit status of a program that catches signals, after it has got one; 0: there is none.
+	SignalStatus int
+
 	// Stdin replaces Input, and Stdout replaces the result of Run and its limit, for data that does not fit in memory.
 	Stdin  io.Reader
 	Stdout io.Writer
@@ -65,6 +68,8 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	case v != verdictNone:
 		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v",
 			program.CPUTime), v == verdictWall, err)
+	case wasTerminated(w.cmd.ProcessState), program.SignalStatus != 0 && w.cmd.ProcessState.ExitCode() == program.SignalStatus:
+		return nil, interrupted(w.cmd.ProcessState)
 	}
 	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip.Bytes(w.stderr.take(), maxMessage))
 }

@@ -3,6 +3,7 @@ package sandbox
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"granary.dev/granary/internal/pipeline"
 )
 
 // tryMapping maps private memory and returns the error as text.
@@ -116,5 +119,26 @@ func TestUsageIsThatOfTheProcess(t *testing.T) {
 	}
 	if block[1] != 1 {
 		t.Error("unreachable, keeps the block alive")
+	}
+}
+
+func TestOnlyAProcessThatWasEndedFromOutsideIsRetried_H4(t *testing.T) {
+	p := newPool(t, "hostile-worker", Config{})
+	check := func(what string, err error, want bool) {
+		t.Helper()
+		e, ok := errors.AsType[*pipeline.Error](err)
+		if got := ok && e.Retryable; err == nil || got != want {
+			t.Errorf("%s: %v, retryable: %v", what, err, got)
+		}
+	}
+
+	for name, want := range map[string]bool{"terminated": true, "killed": true, "exit": false, "huge": false} {
+		_, err := ask(t, p, name, "")
+		check(name, err, want)
+	}
+
+	for script, want := range map[string]bool{"kill $$": true, "exit 255": true, "kill -SEGV $$": false, "exit 1": false} {
+		_, err := p.Run(t.Context(), Program{Args: []string{"/bin/sh", "-c", script}, CPUTime: time.Minute, SignalStatus: 255})
+		check(script, err, want)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -73,6 +74,10 @@ func misbehave(in parse.Input, jobs int) (*pipeline.Parsed, error) {
 		for {
 			runtime.Gosched()
 		}
+	case "terminated", "killed":
+		self, _ := os.FindProcess(os.Getpid())
+		_ = self.Signal(map[string]os.Signal{"terminated": syscall.SIGTERM, "killed": os.Kill}[in.Name])
+		fallthrough
 	case "sleep":
 		time.Sleep(time.Hour) // without cgo, the runtime would end an empty select as a deadlock
 	case "exit":

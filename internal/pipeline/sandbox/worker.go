@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"runtime/debug"
+	"syscall"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
@@ -29,6 +32,11 @@ func WorkerMain(ctx context.Context, in io.Reader, out io.Writer) error {
 
 // workerMain is WorkerMain for any parser.
 func workerMain(ctx context.Context, in io.Reader, out io.Writer, open func(hello) engine) error {
+	// A signal must end the worker, which the pool notices. If it only canceled ctx, a parser could take that for a
+	// damaged part of its file, and the worker would fail all later jobs.
+	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	ctx = context.WithoutCancel(ctx)
+
 	var h hello
 	if err := readJSON(in, &h); err != nil { // without a buffer: what follows may be a program's
 		if errors.Is(err, io.EOF) {

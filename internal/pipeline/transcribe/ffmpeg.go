@@ -31,6 +31,8 @@ const (
 	minDecodeSpeed = 50
 	// maxProgressBytes bounds ffmpeg's progress reports, two a second.
 	maxProgressBytes = 1 << 20
+	// signalStatus is ffmpeg's exit status after SIGTERM or SIGINT.
+	signalStatus = 255
 )
 
 // errNoSound is the result of reading a file that has no audio track.
@@ -123,6 +125,21 @@ func (f ffmpeg) decode(ctx context.Context, in input, length time.Duration, samp
 
 // run runs ffmpeg on a recording. The arguments of the program are those for its output.
 func (f ffmpeg) run(ctx context.Context, in input, program sandbox.Program) ([]byte, error) {
+	// A signal that arrives while ffmpeg opens its input makes it fail as for a damaged file. So a failure before any
+	// output counts only if it happens again.
+	output := &watchedWriter{writer: program.Stdout}
+	if program.Stdout != nil {
+		program.Stdout = output
+	}
+
+	out, err := f.runOnce(ctx, in, program)
+	if isUnreadable(err) && !output.isUsed {
+		return f.runOnce(ctx, in, program)
+	}
+	return out, err
+}
+
+func (f ffmpeg) runOnce(ctx context.Context, in input, program sandbox.Program) ([]byte, error) {
 	path, err := f.path()
 	if err != nil {
 		return nil, err
@@ -136,6 +153,7 @@ func (f ffmpeg) run(ctx context.Context, in input, program sandbox.Program) ([]b
 
 	source := &checkedReader{reader: body}
 	program.Stdin = source
+	program.SignalStatus = signalStatus
 	program.Args = slices.Concat([]string{
 		path, "-nostdin", "-nostats", "-loglevel", "error",
 		"-threads", "1", "-filter_threads", "1",
@@ -195,4 +213,16 @@ func (r *checkedReader) Read(p []byte) (int, error) {
 		r.err = err
 	}
 	return n, err
+}
+
+// watchedWriter remembers whether it was written to.
+type watchedWriter struct {
+	writer io.Writer
+	isUsed bool
+}
+
+// Write implements io.Writer.
+func (w *watchedWriter) Write(p []byte) (int, error) {
+	w.isUsed = true
+	return w.writer.Write(p)
 }
