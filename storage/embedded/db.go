@@ -38,6 +38,7 @@ func dataSource(path string, writer bool) string {
 	pragma("busy_timeout", busyMillis)
 	pragma("temp_store", "MEMORY")
 	pragma("mmap_size", 0)
+	pragma("fullfsync", 1) // on macOS, fsync leaves data in the drive's cache; this also covers checkpoints
 	if writer {
 		pragma("cache_size", -writerCache)
 		pragma("synchronous", "FULL")
