@@ -72,7 +72,9 @@ func encodeChat(c Config, v variant, req request, maxTokens int) any {
 
 	// Without the field, a project's settings may make OpenAI store the passages, where an erasure cannot reach them.
 	// Other services refuse it. A proxy for OpenAI's models may do so too, and then takes one of the plain variants.
-	if openAIAddress.MatchString(c.BaseURL) || v.streamUsage && openAIModel.MatchString(c.Model) {
+	// So may the models of other vendors on Azure.
+	mayBeOpenAI := openAIModel.MatchString(c.Model) || azureAddress.MatchString(c.BaseURL)
+	if openAIAddress.MatchString(c.BaseURL) || v.streamUsage && mayBeOpenAI {
 		out.Store = new(false)
 	}
 

@@ -117,6 +117,9 @@ func (c Config) complete() (Config, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 
 	u, err := service.Address(c.BaseURL)
+	if err == nil {
+		err = useAzureV1(u, c.Model)
+	}
 	switch {
 	case err != nil:
 		return c, err
