@@ -179,6 +179,8 @@ type FetchConfig struct {
 	// AllowNetworks are address ranges (CIDR) that may be fetched from although
 	// they are private, loopback or otherwise special.
 	AllowNetworks []string `yaml:"allow_networks"`
+	// AllowAddresses are single services, host:port, that may be reached although they are private.
+	AllowAddresses []string `yaml:"allow_addresses"`
 	// AllowLoopback allows every port of the server's own machine.
 	AllowLoopback bool `yaml:"allow_loopback"`
 	// NAT64Prefixes are the network's NAT64 prefixes (RFC 6052). The address guard checks the IPv4 address
@@ -239,11 +241,12 @@ type Completed struct {
 	Config
 	Doubles Doubles
 
-	networks []netip.Prefix
-	nat64    []netip.Prefix
-	proxy    *url.URL
-	proxies  []netip.Prefix
-	gossip   [][]byte // keys
+	networks  []netip.Prefix
+	addresses []string
+	nat64     []netip.Prefix
+	proxy     *url.URL
+	proxies   []netip.Prefix
+	gossip    [][]byte // keys
 
 	// Other services, with credentials that follow their files.
 	secrets    *reload.Set
@@ -459,6 +462,13 @@ func (c *Completed) checkFetch() error {
 			return configErrorf("fetch.allow_networks: %w", err)
 		}
 		c.networks = append(c.networks, p)
+	}
+	for _, s := range c.Fetch.AllowAddresses {
+		address, err := fetch.ParseAllowedAddress(s)
+		if err != nil {
+			return configErrorf("fetch.allow_addresses: %w", err)
+		}
+		c.addresses = append(c.addresses, address)
 	}
 	for _, s := range c.Fetch.NAT64Prefixes {
 		p, err := netip.ParsePrefix(s)

@@ -71,15 +71,16 @@ func (n *Node) newFetcher() *fetch.Fetcher {
 func (c *Completed) fetchConfig() fetch.Config {
 	f := c.Fetch
 	return fetch.Config{
-		AllowedNetworks: c.networks,
-		AllowLoopback:   f.AllowLoopback,
-		NAT64:           c.nat64,
-		Ports:           f.Ports,
-		Timeout:         f.Timeout,
-		MaxBytes:        f.MaxBytes,
-		UserAgent:       f.userAgent(),
-		Proxy:           c.proxy,
-		ProxyResolves:   f.ProxyResolves,
+		AllowedNetworks:  c.networks,
+		AllowLoopback:    f.AllowLoopback,
+		AllowedAddresses: c.addresses,
+		NAT64:            c.nat64,
+		Ports:            f.Ports,
+		Timeout:          f.Timeout,
+		MaxBytes:         f.MaxBytes,
+		UserAgent:        f.userAgent(),
+		Proxy:            c.proxy,
+		ProxyResolves:    f.ProxyResolves,
 	}
 }
 

@@ -74,6 +74,8 @@ OLLAMA_MODEL.`,
 	f.BoolVar(&flags.PullModel, "pull-model", false,
 		"download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
 	f.StringVar(&flags.Embedding.Revision, "model-revision", "", "commit of the embedding model on the hub")
+	f.StringSliceVar(&flags.Fetch.AllowAddresses, "allow-address", nil,
+		"let tenants reach this private HOST:PORT, such as localhost:11434")
 	f.BoolVar(&flags.Fetch.AllowLoopback, "allow-loopback", false,
 		"let tenants' websites, connectors, webhooks and LLMs reach any port of this machine")
 	f.StringVar(&flags.Answers.Provider, "llm-provider", "",
@@ -152,6 +154,9 @@ func overrideWithFlags(cfg, flags *Config) {
 	cfg.Answers.Model = cmp.Or(flags.Answers.Model, cfg.Answers.Model)
 	cfg.Answers.URL = cmp.Or(flags.Answers.URL, cfg.Answers.URL)
 
+	if len(flags.Fetch.AllowAddresses) > 0 {
+		cfg.Fetch.AllowAddresses = flags.Fetch.AllowAddresses
+	}
 	if len(flags.Cluster.Join) > 0 {
 		cfg.Cluster.Join = flags.Cluster.Join
 	}

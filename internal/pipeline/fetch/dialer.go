@@ -76,6 +76,9 @@ func (d *Dialer) parseAddress(address string) (*url.URL, error) {
 	if err != nil || target.Host != address || target.Hostname() == "" || target.Port() == "" {
 		return nil, urlError("its address must be a host and a port", nil)
 	}
+	if d.f.isAllowed(target) {
+		return target, nil
+	}
 
 	addr, notLiteral := netip.ParseAddr(target.Hostname())
 	isLoopback := addr.IsLoopback() || strings.EqualFold(target.Hostname(), "localhost")

@@ -32,10 +32,11 @@ const (
 
 // These end the message of a refusal with the setting that allows the address.
 const (
-	allowLoopback = "; to reach the server's own machine, start it with --allow-loopback (fetch.allow_loopback)"
-	allowNetwork  = "; an operator can allow a private network with fetch.allow_networks"
-	allowPort     = allowNetwork + ", and a port with fetch.ports"
-	allowAnyHost  = allowNetwork + ", and the server's own machine with --allow-loopback"
+	allowLoopback = "; to reach the server's own machine, start it with --allow-loopback (fetch.allow_loopback), " +
+		"or with --allow-address HOST:PORT for one service"
+	allowNetwork = "; an operator can allow one service with fetch.allow_addresses, or a private network with fetch.allow_networks"
+	allowPort    = allowNetwork + ", and a port with fetch.ports"
+	allowAnyHost = allowNetwork + ", and the server's own machine with --allow-loopback"
 )
 
 // StatusError is the cause of an HTTP_STATUS failure.

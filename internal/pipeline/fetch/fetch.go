@@ -38,17 +38,18 @@ import (
 
 // Config configures a [Fetcher]. Zero fields take the defaults named here.
 type Config struct {
-	AllowedNetworks []netip.Prefix // non-public networks that may be dialled; default none
-	AllowLoopback   bool           // any port of a loopback address may be dialled
-	NAT64           []netip.Prefix // public NAT64 prefixes (RFC 6052); the embedded IPv4 address is checked
-	Ports           []uint16       // default 80, 443, 8080, 8443
-	MaxBytes        int64          // decoded bytes; default 64 MiB
-	Timeout         time.Duration  // of the whole fetch; default 60 s
-	HeaderTimeout   time.Duration  // from request to response header, each hop; default 15 s
-	UserAgent       string         // default "granary-fetch/1"
-	RootCAs         *x509.CertPool // default: those of the system
-	Proxy           *url.URL       // HTTP proxy for public destinations; default none
-	ProxyResolves   bool           // names that Lookup cannot resolve go to the proxy unchecked
+	AllowedNetworks  []netip.Prefix // non-public networks that may be dialled; default none
+	AllowedAddresses []string       // results of [ParseAllowedAddress], which bypass the guard and the proxy
+	AllowLoopback    bool           // any port of a loopback address may be dialled
+	NAT64            []netip.Prefix // public NAT64 prefixes (RFC 6052); the embedded IPv4 address is checked
+	Ports            []uint16       // default 80, 443, 8080, 8443
+	MaxBytes         int64          // decoded bytes; default 64 MiB
+	Timeout          time.Duration  // of the whole fetch; default 60 s
+	HeaderTimeout    time.Duration  // from request to response header, each hop; default 15 s
+	UserAgent        string         // default "granary-fetch/1"
+	RootCAs          *x509.CertPool // default: those of the system
+	Proxy            *url.URL       // HTTP proxy for public destinations; default none
+	ProxyResolves    bool           // names that Lookup cannot resolve go to the proxy unchecked
 	// Lookup resolves a host name. Default: the system's resolver.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
@@ -270,6 +271,10 @@ func (f *Fetcher) dial(ctx context.Context, network, hostPort string) (_ net.Con
 	if f.isProxy(hostPort) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, hostPort)
 	}
+	if target := (&url.URL{Host: hostPort}); f.isAllowed(target) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addressOf(target))
+	}
+
 	host, port, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		return nil, err

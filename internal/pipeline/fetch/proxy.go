@@ -13,6 +13,10 @@ import (
 // chooseProxy returns the proxy for a request, or nil if the destination is in an allowed private
 // network. The proxy dials for us, so every address of the host must pass the guard first.
 func (f *Fetcher) chooseProxy(req *http.Request) (*url.URL, error) {
+	if f.isAllowed(req.URL) {
+		return nil, nil //nolint:nilnil // no proxy
+	}
+
 	addrs, err := f.lookup(req.Context(), req.URL.Hostname())
 	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved && f.cfg.ProxyResolves {
 		return f.cfg.Proxy, nil

@@ -48,6 +48,8 @@ func (f *Fetcher) checkURL(u *url.URL) error {
 		return urlError("its host contains an escape sequence or an IPv6 zone", nil)
 	case len(host) > 253:
 		return urlError("its host name is too long", nil)
+	case f.isAllowed(u):
+		return nil
 	}
 
 	addr, err := netip.ParseAddr(host)
