@@ -83,7 +83,7 @@ func TestRedisIsTrustedByItsAuthority_I2(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		config, err := full.Redis.clientConfig()
+		config, err := full.redisConfig()
 		if err != nil {
 			t.Fatal(name, err)
 		}

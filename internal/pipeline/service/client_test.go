@@ -12,7 +12,7 @@ import (
 
 func TestM6_ErrorsTellAWrongURLFromAnUnknownModel(t *testing.T) {
 	const unknownModel, wrongPath = `does not have the model "small"`, "llm.url, which for most services ends in /v1"
-	client := &Client{Name: "language model", Settings: "llm", Prefix: "ANSWERS", Model: "small"}
+	client := &Client{Key: Secret(""), Name: "language model", Settings: "llm", Prefix: "ANSWERS", Model: "small"}
 
 	for _, c := range []struct {
 		name   string
