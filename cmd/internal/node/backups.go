@@ -9,7 +9,6 @@ import (
 
 	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/backup"
@@ -203,7 +202,7 @@ func (n *Node) backups() *storeops.Backups {
 		Asker:       n.asker,
 		TenantIDs:   storeops.Tenants{Store: n.store}.TenantIDs,
 		KeyPepper:   n.pepper,
-		DefaultTier: settings.Tier(n.cfg.Tier),
+		DefaultTier: n.tier,
 	}
 }
 

@@ -74,7 +74,7 @@ type Config struct {
 	// StopWait is how long a stopping node keeps serving after /ready starts to fail, so that load balancers
 	// notice. Default 5s, none if Listen is a loopback address.
 	StopWait *time.Duration `yaml:"stop_wait"`
-	// Tier of tenants: starter, professional, enterprise or unlimited. Default starter, with Dev enterprise.
+	// Tier of tenants: starter, professional, enterprise or unlimited. Default: the store's, with Dev enterprise.
 	Tier string `yaml:"tier"`
 	// LogLevel: debug, info, warn, error. Default info.
 	LogLevel string `yaml:"log_level"`
@@ -315,11 +315,8 @@ func (c Config) Complete() (Completed, error) {
 	setDefault(&out.Embedding.Vectors, embeddedVectors)
 	setDefault(&out.Qdrant.Quantization, string(qdrant.QuantizationNone))
 	setDefault(&out.Qdrant.CollectionPrefix, qdrant.DefaultPrefix)
-	if c.Tier == "" {
-		out.Tier = string(settings.TierStarter)
-		if c.Dev {
-			out.Tier = string(settings.TierEnterprise)
-		}
+	if c.Dev {
+		setDefault(&out.Tier, string(NewInstallationTier))
 	}
 	storeErr := out.readStore()
 	if c.Dev && out.Store == "" {
@@ -394,7 +391,7 @@ func configErrorf(format string, args ...any) error {
 
 func (c *Completed) checkBasics() error {
 	var errs []error
-	if _, ok := settings.LimitsOf(settings.Tier(c.Tier)); !ok {
+	if _, ok := settings.LimitsOf(settings.Tier(c.Tier)); !ok && c.Tier != "" {
 		errs = append(errs, configErrorf("tier: %q must be starter, professional, enterprise or unlimited", c.Tier))
 	}
 	for _, pattern := range c.AllowedOrigins {

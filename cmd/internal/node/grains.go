@@ -15,7 +15,6 @@ import (
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/connector/registry"
-	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/site"
 )
@@ -65,7 +64,7 @@ func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err e
 		Logger:     n.log,
 		Meters:     n.meters,
 		ReceiptKey: n.receiptKey,
-		Tier:       settings.Tier(n.cfg.Tier),
+		Tier:       n.tier,
 		Paused:     n.pause.IsPaused,
 		Tuning:     actors.Tuning{LargeIndex: n.cfg.Doubles.LargeIndex, DocumentTable: n.cfg.Doubles.DocumentTable},
 		Presence:   &n.presence,

@@ -34,6 +34,7 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/reload"
 	"granary.dev/granary/internal/tracing"
@@ -69,6 +70,7 @@ type Node struct {
 	isDiskFull func() bool           // nil with PostgreSQL
 	shrink     func(context.Context) // empties the store's caches; nil with PostgreSQL
 	format     clusterops.Format
+	tier       settings.Tier                   // of tenants without one of their own
 	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
 	ledgers    atomic.Pointer[backup.Ledgers]
 
@@ -168,6 +170,9 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.openPause,
 		n.startBucket,
 		n.startRedis,
+
+		// A new store is recognized by having no grains yet.
+		n.chooseTier,
 
 		// Grains report their searches to the usage report, which needs the audit log.
 		n.openAudit,

@@ -67,7 +67,7 @@ OLLAMA_MODEL.`,
 	f.StringVar(&flags.Cluster.GossipKeyFile, "gossip-key-file", "", "file with the gossip encryption keys")
 	f.StringVar(&flags.Data, "data", "", "data directory (default ./data)")
 	f.StringVar(&flags.Tier, "tier", "",
-		"default tier of tenants: starter (default), professional, enterprise (default with --dev), or unlimited")
+		"default tier of tenants: starter, professional, enterprise (default of new installations), or unlimited")
 	f.StringVar(&flags.Listen, "listen", "", "listen address of the API and console (default 127.0.0.1:8080)")
 	f.StringVar(&flags.Metrics.Listen, "metrics", "",
 		"listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
