@@ -18,6 +18,9 @@ type Witness struct {
 	ClusterID string // of the cluster in which the node last ran; empty for a new node
 	Running   bool   // the node saw the database change while it was running
 	Upgraded  bool   // the node last ran a release that recorded no cluster id
+
+	// Installation identifies the node's deployment, or is empty. It is the evidence of nodes whose disks do not last.
+	Installation string
 }
 
 // home is the row of cluster_home.
@@ -36,6 +39,7 @@ type claimant struct {
 	clusterID string // as stored
 	active    bool   // the view has active members: the cluster was not shut down
 	abandoned bool   // none of them renews its lease here; only set if home is nil
+	returning bool   // the node's installation is the last one that has claimed the database
 }
 
 type verdict uint8
@@ -59,7 +63,7 @@ func (a claimant) classify() verdict {
 		return original
 	case a.isRestored():
 		return copied
-	case a.ClusterID == a.clusterID:
+	case a.ClusterID == a.clusterID, a.returning:
 		return original
 	case !a.active && a.isSameHistory() && h.address == a.found.address:
 		return original // everything was shut down and started again
@@ -93,6 +97,9 @@ func (s *Store) Claim(ctx context.Context, w Witness) (clusterID string, err err
 			return err
 		}
 		if clusterID, err = a.applyVerdict(ctx, tx); err != nil {
+			return err
+		}
+		if err := recordInstallation(ctx, tx, clusterID, w.Installation); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, `DELETE FROM node_heartbeat WHERE at < clock_timestamp() - $1::interval`,
@@ -149,6 +156,10 @@ func (a *claimant) read(ctx context.Context, tx querier) error {
 	if err != nil {
 		return err
 	}
+	if a.returning, err = isLastInstallation(ctx, tx, a.clusterID, a.Installation); err != nil {
+		return err
+	}
+
 	var h home
 	err = tx.QueryRow(ctx, `SELECT database, timeline, started, address, parent, restored FROM cluster_home`).
 		Scan(&h.database, &h.timeline, &h.started, &h.address, &h.parent, &h.restored)

@@ -197,3 +197,40 @@ func TestO2_ARunningNodeCreatesNoSchemaInAnEmptyDatabase(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestH4_NewNodesOfTheSameInstallationFollowAMovedDatabase(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		before     []string // the installations of the nodes that ran before the move
+		after      string
+		wantPaused bool
+	}{
+		"the same installation":       {[]string{"live"}, "live", false},
+		"it was named in an upgrade":  {[]string{"", "live", ""}, "live", false},
+		"another installation":        {[]string{"live"}, "staging", true},
+		"a node that names none":      {[]string{"live"}, "", true},
+		"no node names one":           {[]string{""}, "", true},
+		"the name of its predecessor": {[]string{"blue", "green"}, "blue", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openAt(t, shared.Database(t))
+			var first string
+			for _, installation := range c.before {
+				first, _ = claimAs(t, s, Witness{Installation: installation})
+			}
+
+			// The second move shows that a copy does not lose its pause by restarting.
+			for range 2 {
+				check(t, s.leases.write(t.Context(), func(ctx context.Context, q querier) error {
+					_, err := q.Exec(ctx, `UPDATE cluster_home SET started = '1', address = 'elsewhere'`)
+					return err
+				}))
+
+				id, paused := claimAs(t, s, Witness{Installation: c.after})
+				if paused != c.wantPaused || (id != first) != c.wantPaused {
+					t.Errorf("paused: %v, new cluster id: %v", paused, id != first)
+				}
+			}
+		})
+	}
+}

@@ -22,6 +22,7 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.Installation = n.cfg.Cluster.Installation
 
 	err = n.retryWhileUnreachable(ctx, func() (err error) {
 		if n.clusterID, err = n.database.Claim(ctx, w); err == nil {

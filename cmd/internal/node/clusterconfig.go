@@ -39,6 +39,9 @@ type ClusterConfig struct {
 	Roles []string `yaml:"roles"`
 	// Zone is the failure domain, shown to operators.
 	Zone string `yaml:"zone"`
+	// Installation is any text that all nodes of this deployment share, and no deployment on a copy of its
+	// database; also in the environment variable GRANARY_INSTALLATION. See [postgres.Witness].
+	Installation string `yaml:"installation"`
 	// CAFile, CertFile and KeyFile (PEM) are for mutual TLS between nodes. They are required unless all
 	// addresses are loopback.
 	CAFile   string `yaml:"ca_file"`
@@ -76,6 +79,7 @@ func (c *Completed) defaultCluster() {
 	if c.Node == "" {
 		c.Node, _ = os.Hostname()
 	}
+	setDefault(&c.Cluster.Installation, os.Getenv("GRANARY_INSTALLATION"))
 	setDefault(&c.Cluster.Gossip, "127.0.0.1:7946")
 	setDefault(&c.Cluster.Actors, "127.0.0.1:7947")
 	if len(c.Cluster.Roles) == 0 {
