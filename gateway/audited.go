@@ -232,7 +232,10 @@ func (g *Gateway) remote(ctx context.Context) string {
 // clientAddress returns the address of the peer, or the one that trusted proxies have forwarded.
 func (g *Gateway) clientAddress(peerAddr string, forwardedFor []string) string {
 	peer, ok := hostOf(peerAddr)
-	if !ok || len(g.cfg.TrustedProxies) == 0 || !g.trusts(peer) {
+	if !ok || !g.trusts(peer) {
+		if ok && len(forwardedFor) > 0 {
+			g.untrustedProxy.warn(g.log, peer)
+		}
 		return textOf(peer, ok)
 	}
 	hops := strings.Split(strings.Join(forwardedFor, ","), ",")

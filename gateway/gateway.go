@@ -49,6 +49,8 @@ type Gateway struct {
 	mux       *httpcompat.Mux
 	handler   http.Handler
 
+	untrustedProxy proxyWarning
+
 	server   *http.Server
 	base     context.Context // parent of all requests' contexts
 	cancel   context.CancelCauseFunc
