@@ -208,7 +208,7 @@ release: ## Build the packages of this commit in build/release (RELEASEFLAGS="-o
 .PHONY: test-release
 test-release: ## Install each package of make release in a clean location, and smoke-test it
 	cd tools/release && $(GO) vet ./... && $(GOTEST) -vet=off ./...
-	@deploy/packages.sh
+	@$(PROVIDE) nginx && deploy/packages.sh
 
 .PHONY: licences
 licences: ## List the third-party components and their licences (LICENCEFLAGS=-json)

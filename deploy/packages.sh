@@ -2,7 +2,8 @@
 # Installs each package that `make release` built for this architecture into a clean location, and
 # runs the README's first steps with it. It works in private mount and network namespaces, so
 # nothing on the machine changes. It needs Debian and root. PACKAGES selects
-# some of the functions in_a_folder, in_a_container and on_debian.
+# some of the functions in_a_folder, in_a_container, on_debian and with_the_guides.
+# RELEASE names another folder than build/release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,7 +24,7 @@ ip link set lo up
 
 # package PATTERN prints the path of the first package that matches.
 package() {
-	local found=(build/release/$1)
+	local found=("${RELEASE:-build/release}"/$1)
 	[ -e "${found[0]}" ] || { echo "test-release: there is no $1; run make release" >&2 && exit 1; }
 	realpath "${found[0]}"
 }
@@ -107,13 +108,18 @@ in_a_container() {
 	stop "$server"
 }
 
+# mount_overlay FOLDER mounts a disposable copy of this machine's root.
+mount_overlay() {
+	mkdir "$1" "$1-upper" "$1-index"
+	mount -t overlay overlay -o "lowerdir=/,upperdir=$1-upper,workdir=$1-index" "$1"
+	mount -t proc proc "$1/proc"
+	mount --rbind /dev "$1/dev"
+}
+
 # on_debian installs, upgrades, removes and purges the package in an overlay of this machine's root.
 on_debian() {
 	local root=$work/debian left
-	mkdir "$root" "$work/upper" "$work/index"
-	mount -t overlay overlay -o "lowerdir=/,upperdir=$work/upper,workdir=$work/index" "$root"
-	mount -t proc proc "$root/proc"
-	mount --rbind /dev "$root/dev"
+	mount_overlay "$root"
 	mkdir -p "$root/tmp/documents"
 	cp "$(package "granary_*_$processor.deb")" "$root/tmp/package.deb"
 	cp "$work"/documents/* "$root/tmp/documents"
@@ -141,7 +147,32 @@ on_debian() {
 	! chroot "$root" getent passwd granary || fail "its user is left"
 }
 
-for where in ${PACKAGES:-in_a_folder in_a_container on_debian}; do
+# with_the_guides follows the manual from the Debian package, once with new data and once with that of a trial.
+with_the_guides() {
+	local nginx data root
+	nginx=$(command -v "${GRANARY_TEST_NGINX:-nginx}") || fail "there is no nginx"
+
+	for data in new trial; do
+		root=$work/guides-$data
+		mount_overlay "$root"
+		mkdir -p "$root"/{home/reader,run/systemd/system,etc/nginx/conf.d,var/lib/nginx,var/log/nginx}
+		cp docs/guides/{install,production}.md deploy/deb/test/guides.sh "$root/home/reader"
+		cp "$(package "granary_*_$processor.deb")" "$root/home/reader/granary_VERSION_amd64.deb"
+
+		# The system starts services, has nginx, and is kb.example.com. It has no network for further packages.
+		install deploy/deb/test/{sudo,systemctl} "$nginx" "$root/usr/bin"
+		rm -f "$root/usr/sbin/policy-rc.d"
+		echo 'events {} http { include conf.d/granary.conf; }' >"$root/etc/nginx/nginx.conf"
+		echo '127.0.0.1 localhost kb.example.com' >"$root/etc/hosts"
+		echo 'APT::Install-Recommends "false";' >"$root/etc/apt/apt.conf.d/99offline"
+
+		ln -s "$root/tmp/server.log" "$work/server-$data.log"
+		chroot "$root" env -i -C /home/reader HOME=/home/reader PATH=/usr/bin:/usr/sbin ./guides.sh "$data" \
+			>"$work/guides.log" 2>&1 || fail "the guides do not work with $data data"
+	done
+}
+
+for where in ${PACKAGES:-in_a_folder in_a_container on_debian with_the_guides}; do
 	echo "test-release: $where"
 	$where
 done

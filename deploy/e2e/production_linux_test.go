@@ -45,7 +45,7 @@ func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
 
 	m.run(step("Back up and restore", 0))
 	s.stop()
-	m.run("rm -r ../data ../etc/*.key\nmkdir ../data\n", step("Back up and restore", 1))
+	m.run("rm ../etc/*.key\n", step("Back up and restore", 1))
 	m.serve(serve)
 	m.expect("sixteen weeks", step("Back up and restore", 2)+"granary search handbook leave --token-file backend.key")
 }
@@ -145,7 +145,8 @@ func TestInitCompletesAnExistingConfiguration_O5(t *testing.T) {
 	}
 
 	first := m.expect("admin of the tenant acme, sets a password", initialize)
-	m.expect("# created on first start", "cat ../etc/granary.yaml")
+	m.expect("# for remote access", "cat ../etc/granary.yaml")
+	m.run("test -L ../data/signing.key\ncmp ../data/signing.key ../etc/signing.key")
 	m.expect(original, "cat ../etc/granary.yaml.previous")
 
 	t.Log("an admin without a password gets a new link")

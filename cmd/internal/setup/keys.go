@@ -12,7 +12,6 @@ import (
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodekeys"
-	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/storage/embedded"
@@ -40,7 +39,7 @@ func createKeys(file *configFile, cfg node.Config) error {
 			return err
 		}
 	}
-	if err := createFile(cfg.Auth.KeyFile, auth.NewKeyPEM); err != nil {
+	if err := createSigningKey(file, cfg); err != nil {
 		return err
 	}
 	return createFile(cfg.Audit.KeyFile, func() ([]byte, error) {

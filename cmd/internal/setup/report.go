@@ -18,9 +18,10 @@ type report struct {
 	settings       node.Config
 	admin          admin
 
-	hadData        bool
-	movedMasterKey bool
-	endedDevTokens bool
+	hadData         bool
+	movedMasterKey  bool
+	movedSigningKey bool
+	endedDevTokens  bool
 }
 
 // print writes the outcome, and then the user's next steps.
@@ -52,6 +53,9 @@ func (r *report) changes() []string {
 	}
 	if r.movedMasterKey {
 		addf("Moved the master key from %s.", filepath.Join(r.settings.Data, node.GeneratedMasterKeyFile))
+	}
+	if r.movedSigningKey {
+		addf("Moved the signing key from %s. Its tokens still work.", packagedSigningKey(r.settings))
 	}
 	if r.endedDevTokens {
 		addf("Development tokens no longer work. API keys and passwords still do.")

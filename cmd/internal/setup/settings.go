@@ -9,7 +9,6 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/internal/domain/settings"
 )
 
 const defaultListen = "127.0.0.1:8080"
@@ -79,8 +78,8 @@ func applyDefaults(file *configFile, cfg node.Config) {
 	if cfg.Listen == "" {
 		file.set("listen", defaultListen)
 	}
-	if cfg.Tier == "" { // that of a development server, so that data which fitted there still does
-		file.set("tier", string(settings.TierEnterprise))
+	if cfg.Tier == "" {
+		file.set("tier", string(node.NewInstallationTier))
 	}
 
 	// An existing file may serve tenants that their first token creates.
@@ -94,7 +93,7 @@ func applyDefaults(file *configFile, cfg node.Config) {
 func chooseKeyFiles(file *configFile, cfg node.Config) error {
 	devKey := filepath.Join(cfg.Data, devserver.KeyFile)
 	signingKey := cfg.Auth.KeyFile
-	if signingKey == "" || haveSameContent(signingKey, devKey) {
+	if signingKey == "" || haveSameContent(signingKey, devKey) || canMoveSigningKey(file) {
 		signingKey = filepath.Join(file.dir(), signingKeyName)
 		file.set("auth.key_file", signingKey)
 	}

@@ -65,6 +65,9 @@ func run(ctx context.Context, o options, logs io.Writer) (_ *report, err error) 
 	if done.movedMasterKey, err = removeCopiedMasterKey(cfg.Config); err != nil {
 		return nil, err
 	}
+	if done.movedSigningKey, err = linkCopiedSigningKey(cfg.Config); err != nil {
+		return nil, err
+	}
 	done.endedDevTokens, err = removeDevCredentials(cfg.Data)
 	return done, err
 }
