@@ -9,7 +9,7 @@ RUN go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary ./
 RUN cd cmd/granary-kms && go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary-kms .
 RUN mkdir /out/data
 
-# The base image has CA certificates, time zones and user 65532, but no shell. ffmpeg.Dockerfile adds ffmpeg.
+# The base image has CA certificates, time zones and user 65532, but no shell. complete.Dockerfile builds on this image.
 FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/bin/ /usr/bin/
 COPY LICENSE NOTICE /usr/share/doc/granary/

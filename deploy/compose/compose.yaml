@@ -4,7 +4,7 @@
 name: granary
 
 x-node: &node
-  image: ${GRANARY_IMAGE:-granary}
+  image: ${GRANARY_IMAGE:-granary}${GRANARY_IMAGE_SUFFIX:-}
   user: ${GRANARY_USER:?run ./setup.sh first}
   read_only: true
   cap_drop: [ALL]

@@ -1,11 +1,18 @@
 #!/bin/sh
 # Creates the passwords, keys, certificates and directories that compose.yaml needs. Existing ones
 # are kept, so it is safe to rerun. Set GRANARY to a granary binary to generate keys with it instead
-# of the container image.
+# of the container image. Set GRANARY_VARIANT to complete or small to choose the image; a rerun keeps it.
 set -eu
 case ${GRANARY:-} in */*) GRANARY=$(cd "$(dirname "$GRANARY")" && pwd)/$(basename "$GRANARY") ;; esac
 cd "$(dirname "$0")"
 umask 077
+
+case ${GRANARY_VARIANT:-} in
+complete) suffix=-complete ;;
+small) suffix= ;;
+'') suffix=$([ ! -e .env ] || sed -n 's/^GRANARY_IMAGE_SUFFIX=//p' .env) ;;
+*) echo "GRANARY_VARIANT must be complete or small" >&2 && exit 2 ;;
+esac
 
 # Containers run as the owner of the files: the current user, or an unprivileged one instead of root.
 user=$(id -u):$(id -g)
@@ -16,7 +23,7 @@ granary() {
 	if [ -n "${GRANARY:-}" ]; then
 		"$GRANARY" "$@"
 	else
-		docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD:/work" --workdir /work "${GRANARY_IMAGE:-granary}" "$@"
+		docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD:/work" --workdir /work "${GRANARY_IMAGE:-granary}$suffix" "$@"
 	fi
 }
 random() { od -An -v -N 24 -t x1 /dev/urandom | tr -d ' \n'; }
@@ -52,6 +59,7 @@ fi
 granary token issue --key-file secrets/nodes/signing.key --operator --ttl 8760h >secrets/operator-token
 granary token issue --key-file secrets/nodes/signing.key --tenant "${TENANT:-main}" --role admin --ttl 8760h >secrets/token
 echo "GRANARY_USER=$user" >.env
+echo "GRANARY_IMAGE_SUFFIX=$suffix" >>.env
 [ ! -e secrets/qdrant-version ] || echo "QDRANT_VERSION=$(cat secrets/qdrant-version)" >>.env
 [ "$(id -u)" -ne 0 ] || chown -R "$user" secrets/nodes data
 
