@@ -59,9 +59,14 @@ func Reranking(cfg rerank.Config) Check {
 
 // LocalModel checks that a model of some kind is downloaded and, if load is set, that it loads. A running node does not set
 // load, because it may lack the memory for a second copy.
-func LocalModel(cache hub.Cache, name string, kind transformer.Kind, load bool) Check {
-	return Probe("models", "model "+name, "Run: granary model pull "+name, func(context.Context) error {
-		m, err := cache.Find(name)
+func LocalModel(cache hub.Cache, name, commit string, kind transformer.Kind, load bool) Check {
+	fix := "Run: granary model pull " + name
+	if commit != "" {
+		fix += " --revision " + commit
+	}
+
+	return Probe("models", "model "+name, fix, func(context.Context) error {
+		m, err := cache.FindRevision(name, commit)
 		if err != nil {
 			return err
 		}

@@ -83,11 +83,7 @@ func TestRedisIsTrustedByItsAuthority_I2(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		config, err := full.redisConfig()
-		if err != nil {
-			t.Fatal(name, err)
-		}
-		client, err := redis.Open(config)
+		client, err := redis.Open(full.redis)
 		if err != nil {
 			t.Fatal(name, err)
 		}

@@ -86,7 +86,7 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 		}
 	}
 	backupBucket, backupPrefix, inBucket := s3.ParseURL(c.Backup.Directory)
-	_, modelErr := c.modelCache().Find(c.wantedModel())
+	_, modelErr := c.modelCache().FindRevision(c.wantedModel(), c.Embedding.Revision)
 	modelIsOptional := errors.Is(modelErr, hub.ErrNotFound) && (c.Embedding.Provider == autoProvider || c.PullModel)
 	add(c.isCluster(), doctor.Database(store))
 	out = append(out, doctor.Revival(store))
@@ -97,11 +97,11 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))
 	add(
 		c.wantedModel() != "" && !modelIsOptional,
-		doctor.LocalModel(c.modelCache(), c.wantedModel(), transformer.Embedder, loadModels),
+		doctor.LocalModel(c.modelCache(), c.wantedModel(), c.Embedding.Revision, transformer.Embedder, loadModels),
 	)
 	add(
 		c.Rerank.Provider == localReranker,
-		doctor.LocalModel(c.modelCache(), c.Rerank.Model, transformer.CrossEncoder, loadModels),
+		doctor.LocalModel(c.modelCache(), c.Rerank.Model, "", transformer.CrossEncoder, loadModels),
 	)
 	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.rerankerConfig()))
 	add(c.Answers.Provider != "" && c.hasRole(clusterops.RoleGateway), doctor.LLM(c.llmConfig()))
