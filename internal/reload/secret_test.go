@@ -18,7 +18,11 @@ func TestASecretFollowsItsFileAndKeepsTheLastValidValue_H4(t *testing.T) {
 	replace := func(text string) {
 		t.Helper()
 		next, at := file+".new", time.Unix(1e9, 0)
-		if err := errors.Join(os.WriteFile(next, []byte(text), 0o600), os.Chtimes(next, at, at), os.Rename(next, file)); err != nil {
+		if err := errors.Join(
+			os.WriteFile(next, []byte(text), 0o600),
+			os.Chtimes(next, at, at),
+			os.Rename(next, file),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -34,7 +34,10 @@ func (v Variables) AreUsed(getenv func(string) string) bool {
 
 // NewCredentialSource checks the variables, and returns the store's credentials. id and secret return the current
 // access key, if there is one.
-func (v Variables) NewCredentialSource(getenv func(string) string, id, secret func() string) (s3.CredentialSource, error) {
+func (v Variables) NewCredentialSource(
+	getenv func(string) string,
+	id, secret func() string,
+) (s3.CredentialSource, error) {
 	source, err := s3.NewCredentialSource(getenv(v.Credentials), id, secret)
 	switch {
 	case getenv(v.URL) == "" || errors.Is(err, s3.ErrNoKey):

@@ -22,8 +22,11 @@ func parseURL(url string) (*pgxpool.Config, error) {
 
 	// Even the path is left out: after a mistyped separator, it includes the parameters that follow.
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
-		return nil, fmt.Errorf("%w: cannot read a file that the database URL names (sslrootcert, sslcert or sslkey): %w",
-			ErrInvalid, file.Err)
+		return nil, fmt.Errorf(
+			"%w: cannot read a file that the database URL names (sslrootcert, sslcert or sslkey): %w",
+			ErrInvalid,
+			file.Err,
+		)
 	}
 	return nil, fmt.Errorf("%w: the database URL is malformed, or names an invalid certificate or key "+
 		"(not shown, because it may contain a password)", ErrInvalid)
@@ -42,7 +45,8 @@ func CheckRotation(previous, next string) error {
 	}
 
 	a, b := &before.ConnConfig.Config, &after.ConnConfig.Config
-	if !slices.Equal(hostsOf(a), hostsOf(b)) || a.Database != b.Database || !maps.Equal(a.RuntimeParams, b.RuntimeParams) {
+	if !slices.Equal(hostsOf(a), hostsOf(b)) || a.Database != b.Database ||
+		!maps.Equal(a.RuntimeParams, b.RuntimeParams) {
 		return errors.New("the database URL has another host, port, database or session setting, which needs a restart")
 	}
 	return nil

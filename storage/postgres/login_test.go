@@ -56,7 +56,9 @@ func TestOnlyTheCredentialsOfAURLRotate_H4(t *testing.T) {
 }
 
 func TestAMissingCAFileIsNotAMalformedURL_H4(t *testing.T) {
-	_, err := parseURL("postgres://a:sesame@db/granary?sslmode=verify-full&sslrootcert=" + url.QueryEscape(t.TempDir()+"/ca"))
+	_, err := parseURL(
+		"postgres://a:sesame@db/granary?sslmode=verify-full&sslrootcert=" + url.QueryEscape(t.TempDir()+"/ca"),
+	)
 	if !errors.Is(err, fs.ErrNotExist) || strings.Contains(err.Error(), "sesame") {
 		t.Error(err)
 	}

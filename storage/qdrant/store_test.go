@@ -71,11 +71,21 @@ func TestWrongAPIKeyIsReported_E3(t *testing.T) {
 		for _, key := range []string{"", "other"} {
 			wantReason(
 				t,
-				open(t, qdrant.Config{Address: server.Addr(), APIKey: func() string { return key }, Timeout: time.Minute}).Ping(t.Context()),
+				open(
+					t,
+					qdrant.Config{Address: server.Addr(), APIKey: func() string { return key }, Timeout: time.Minute},
+				).Ping(
+					t.Context(),
+				),
 				storeapi.ReasonVectorsUnauthorized,
 			)
 		}
-		err := open(t, qdrant.Config{Address: server.Addr(), APIKey: func() string { return "secret" }, Timeout: time.Minute}).Ping(t.Context())
+		err := open(
+			t,
+			qdrant.Config{Address: server.Addr(), APIKey: func() string { return "secret" }, Timeout: time.Minute},
+		).Ping(
+			t.Context(),
+		)
 		if err != nil {
 			t.Error(err)
 		}

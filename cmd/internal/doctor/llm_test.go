@@ -11,7 +11,9 @@ import (
 
 func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
 	model := answertest.Start(t, "A test [1].")
-	check := LLM(answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: service.Secret(answertest.Key)})
+	check := LLM(
+		answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: service.Secret(answertest.Key)},
+	)
 
 	r := &Report{Check: check}
 	check.Run(t.Context(), r)

@@ -91,7 +91,12 @@ HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and g
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&revision, "revision", "", "branch, tag or commit (default: a tested model's pinned commit, otherwise main)")
+	cmd.Flags().StringVar(
+		&revision,
+		"revision",
+		"",
+		"branch, tag or commit (default: a tested model's pinned commit, otherwise main)",
+	)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -16,11 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/reload"
-	"granary.dev/granary/internal/s3"
-	"granary.dev/granary/storage/postgres"
-	"granary.dev/granary/storage/redis"
-
 	"github.com/goccy/go-yaml"
 
 	"granary.dev/granary/cluster/protocol"
@@ -39,7 +34,11 @@ import (
 	"granary.dev/granary/internal/pipeline/ocr"
 	"granary.dev/granary/internal/pipeline/rerank"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/reload"
+	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/qdrant"
+	"granary.dev/granary/storage/redis"
 	"granary.dev/granary/storage/sealed"
 )
 

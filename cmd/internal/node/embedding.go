@@ -71,7 +71,9 @@ func (c *Completed) checkEmbedding() (err error) {
 		setDefault(&c.Embedding.Model, hub.Recommended)
 	}
 	if e.Revision != "" && (!hub.IsCommit(e.Revision) || c.wantedModel() == "") {
-		return configErrorf("embedding.revision must be the full hash of a commit, and requires the provider auto or local")
+		return configErrorf(
+			"embedding.revision must be the full hash of a commit, and requires the provider auto or local",
+		)
 	}
 	if !e.isService() {
 		return nil

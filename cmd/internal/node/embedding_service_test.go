@@ -30,7 +30,14 @@ func TestAKnowledgeBaseKeepsItsPrefixesAndUsesARotatedKey_H4(t *testing.T) {
 	startAndFill := func(kb string, prefix *string) *nodetest.Server {
 		s := nodetest.Start(t, func(c *node.Config) {
 			c.Data = data
-			c.Embedding = node.EmbedderConfig{Provider: "ollama", URL: ollama.URL + "/v1", Model: "embeddinggemma", Dims: 2, APIKeyFile: key, QueryPrefix: prefix}
+			c.Embedding = node.EmbedderConfig{
+				Provider:    "ollama",
+				URL:         ollama.URL + "/v1",
+				Model:       "embeddinggemma",
+				Dims:        2,
+				APIKeyFile:  key,
+				QueryPrefix: prefix,
+			}
 		})
 		s.CreateKB(t, kb)
 		s.Settle(t, s.AddText(t, kb, "yard", "A tandem is in the yard.").GetName())

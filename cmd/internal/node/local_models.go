@@ -4,9 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"granary.dev/granary/cluster/gossip"
-
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/cluster/gossip"
 	"granary.dev/granary/cmd/internal/localmodels"
 	"granary.dev/granary/internal/pipeline/hub"
 )

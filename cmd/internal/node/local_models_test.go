@@ -14,12 +14,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"granary.dev/granary/internal/pipeline/hub/hubtest"
-
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/hub"
+	"granary.dev/granary/internal/pipeline/hub/hubtest"
 	"granary.dev/granary/internal/pipeline/transformer"
 	"granary.dev/granary/internal/pipeline/transformer/transformertest"
 	"granary.dev/granary/internal/testkit/testsize"

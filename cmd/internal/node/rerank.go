@@ -37,7 +37,11 @@ func (c *Completed) checkRerank() (err error) {
 		return configErrorf("rerank.provider: %q is not one of local, %s",
 			c.Rerank.Provider, joinNames(rerank.Providers()))
 	}
-	if c.rerankKey, err = c.readSecret("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
+	if c.rerankKey, err = c.readSecret(
+		"rerank.api_key_file",
+		c.Rerank.APIKeyFile,
+		"GRANARY_RERANK_API_KEY",
+	); err != nil {
 		return err
 	}
 	if err := c.rerankerConfig().Check(); err != nil {

@@ -27,7 +27,14 @@ func (t headerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // addMetadata adds an export's headers to its gRPC calls.
-func addMetadata(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+func addMetadata(
+	ctx context.Context,
+	method string,
+	req, reply any,
+	conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker,
+	options ...grpc.CallOption,
+) error {
 	headers, _ := ctx.Value(headersKey{}).(Headers)
 	return invoke(metadata.NewOutgoingContext(ctx, metadata.New(headers)), method, req, reply, conn, options...)
 }

@@ -29,7 +29,14 @@ func start(t *testing.T, address string, p Protocol, h Headers, log io.Writer) *
 	}
 	s, err := Start(
 		t.Context(),
-		Config{Address: to, Protocol: p, Headers: func() Headers { return h }, Sampling: Sampling{Share: 1}, Node: "n1", Version: "v1"},
+		Config{
+			Address:  to,
+			Protocol: p,
+			Headers:  func() Headers { return h },
+			Sampling: Sampling{Share: 1},
+			Node:     "n1",
+			Version:  "v1",
+		},
 		slog.New(slog.NewTextHandler(log, nil)),
 	)
 	if err != nil {

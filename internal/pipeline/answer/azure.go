@@ -8,7 +8,9 @@ import (
 )
 
 var (
-	azureAddress    = regexp.MustCompile(`(?i)^https://[a-z0-9-]+\.(openai|cognitiveservices|services\.ai)\.azure\.com([:/]|$)`)
+	azureAddress = regexp.MustCompile(
+		`(?i)^https://[a-z0-9-]+\.(openai|cognitiveservices|services\.ai)\.azure\.com([:/]|$)`,
+	)
 	azureDeployment = regexp.MustCompile(`^/openai/deployments/([^/]+)`)
 )
 

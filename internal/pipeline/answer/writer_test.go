@@ -25,7 +25,13 @@ func writer(t *testing.T, s *answertest.Server, change ...func(*Config)) *Writer
 	t.Helper()
 	breakers := breaker.New(breaker.Config{})
 	t.Cleanup(breakers.Close)
-	c := Config{Provider: OpenAI, BaseURL: s.URL, Model: "small", APIKey: service.Secret(answertest.Key), Breakers: breakers}
+	c := Config{
+		Provider: OpenAI,
+		BaseURL:  s.URL,
+		Model:    "small",
+		APIKey:   service.Secret(answertest.Key),
+		Breakers: breakers,
+	}
 	for _, f := range change {
 		f(&c)
 	}

@@ -143,7 +143,12 @@ func (c Cache) FindRevision(name, commit string) (Model, error) {
 	m, err := c.Find(name)
 	isAbsent := errors.Is(err, ErrNotFound) || err == nil && m.Revision != commit
 	if commit != "" && isAbsent {
-		return Model{}, fmt.Errorf("%s: %w with this revision; run \"granary model pull %[1]s --revision %[3]s\"", name, ErrNotFound, commit)
+		return Model{}, fmt.Errorf(
+			"%s: %w with this revision; run \"granary model pull %[1]s --revision %[3]s\"",
+			name,
+			ErrNotFound,
+			commit,
+		)
 	}
 	return m, err
 }

@@ -66,7 +66,12 @@ func openRepository(ctx context.Context, name string, o PullOptions) (*repositor
 		return nil, fmt.Errorf("%s: the hub's response names no commit; check HF_ENDPOINT", name)
 	}
 	if IsCommit(wanted) && revision.Commit != wanted {
-		return nil, fmt.Errorf("%s: the hub offers the commit %s instead of %s; check HF_ENDPOINT", name, revision.Commit, wanted)
+		return nil, fmt.Errorf(
+			"%s: the hub offers the commit %s instead of %s; check HF_ENDPOINT",
+			name,
+			revision.Commit,
+			wanted,
+		)
 	}
 
 	r.commit = revision.Commit

@@ -68,7 +68,8 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	case v != verdictNone:
 		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v",
 			program.CPUTime), v == verdictWall, err)
-	case wasTerminated(w.cmd.ProcessState), program.SignalStatus != 0 && w.cmd.ProcessState.ExitCode() == program.SignalStatus:
+	case wasTerminated(w.cmd.ProcessState),
+		program.SignalStatus != 0 && w.cmd.ProcessState.ExitCode() == program.SignalStatus:
 		return nil, interrupted(w.cmd.ProcessState)
 	}
 	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip.Bytes(w.stderr.take(), maxMessage))

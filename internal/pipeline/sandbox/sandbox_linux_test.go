@@ -138,7 +138,10 @@ func TestOnlyAProcessThatWasEndedFromOutsideIsRetried_H4(t *testing.T) {
 	}
 
 	for script, want := range map[string]bool{"kill $$": true, "exit 255": true, "kill -SEGV $$": false, "exit 1": false} {
-		_, err := p.Run(t.Context(), Program{Args: []string{"/bin/sh", "-c", script}, CPUTime: time.Minute, SignalStatus: 255})
+		_, err := p.Run(
+			t.Context(),
+			Program{Args: []string{"/bin/sh", "-c", script}, CPUTime: time.Minute, SignalStatus: 255},
+		)
 		check(script, err, want)
 	}
 }

@@ -15,7 +15,12 @@ import (
 var ErrInterrupted = errors.New("the process was ended by a signal")
 
 func interrupted(state *os.ProcessState) error {
-	return parseError(parse.ReasonCrashed, "processing was interrupted by a signal", true, fmt.Errorf("%w (%v)", ErrInterrupted, state))
+	return parseError(
+		parse.ReasonCrashed,
+		"processing was interrupted by a signal",
+		true,
+		fmt.Errorf("%w (%v)", ErrInterrupted, state),
+	)
 }
 
 // wasTerminated reports whether a signal has ended a process, other than one for its own fault such as SIGSEGV.
@@ -29,7 +34,8 @@ func wasTerminated(state *os.ProcessState) bool {
 	}
 
 	signal := status.Signal()
-	return signal == syscall.SIGTERM || signal == syscall.SIGINT || signal == syscall.SIGHUP || signal == syscall.SIGKILL
+	return signal == syscall.SIGTERM || signal == syscall.SIGINT || signal == syscall.SIGHUP ||
+		signal == syscall.SIGKILL
 }
 
 // wasInterrupted reports whether a stopped worker had been ended from outside. Stopping kills it too, so its pipes
