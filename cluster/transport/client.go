@@ -82,8 +82,8 @@ func NewClient(cfg Config) *Client {
 }
 
 // Call sends a call to the node at addr and waits for its reply. When ctx is done, it cancels the call on that node. It
-// sets the call's Id and RemainingMicros. The call must not be modified before Call returns, and its Request never,
-// because the bytes may still be queued.
+// sets the call's Id, RemainingMicros, MayQueue and ReservedBy. The call must not be modified before Call returns, and
+// its Request never, because the bytes may still be queued.
 //
 // A request above Config.MaxMessage, or names that are not UTF-8, yield a reply with OUTCOME_MALFORMED, as if from the
 // node. Errors wrap [ErrNotSent], [ErrLost] or [ErrFull], or are the error of ctx.
@@ -100,8 +100,7 @@ func (c *Client) Call(ctx context.Context, addr string, call *nodev1.Call) (*nod
 		if err != nil {
 			return nil, err
 		}
-		call.RemainingMicros = remaining(ctx)
-		reply, sent, err := l.call(ctx, call)
+		reply, sent, err := l.callWithQueueing(ctx, call)
 		if sent {
 			return reply, err
 		}

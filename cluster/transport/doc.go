@@ -31,7 +31,7 @@
 //     above 64 KiB are sent in parts, round-robin, and small ones overtake them.
 //   - A request or reply that is too large or cannot be encoded fails only its own call.
 //   - Memory is bounded per peer: both sides limit calls in flight and buffered bytes. A peer that sends without
-//     reading gets backpressure. The large requests of all peers also share one budget.
+//     reading gets backpressure. The large requests of all peers also share one budget, and queue fairly for it.
 //   - One tenant cannot use up those limits: its calls get [ErrFull] while there is still room for others.
 //   - A peer with calls in flight is disconnected after Config.KeepAlive without data. That time is counted in local
 //     ticks, so a process that was paused does not blame its peers.

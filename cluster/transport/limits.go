@@ -45,6 +45,10 @@ const (
 	busyRetry = 20 * time.Millisecond
 	// memoryRetry is that for a request without memory. It reaches the client, which has to send all of it again.
 	memoryRetry = time.Second
+	// maxMemoryWait is how long a request queues for memory, as it does at a gateway.
+	maxMemoryWait = 10 * time.Second
+	// resendTime is how long memory stays reserved for a request that has queued.
+	resendTime = 2 * time.Second
 
 	// HTTP/2 pings detect dead idle connections, and on the server those of vanished clients.
 	idlePing       = 10 * time.Second

@@ -99,7 +99,7 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.calls[c.id] != nil:
+	case s.calls[c.id] != nil || s.queued[c.id] != nil:
 		return false, fmt.Errorf("%w: call id in use", errMalformed)
 	case s.closing || s.over: // the graceful close tells the client that it was not accepted
 	case !ok:
@@ -108,8 +108,8 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_EXPIRED)
 	case len(s.calls) >= cfg.MaxInFlight || s.held+size > cfg.MaxHeld:
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_BUSY)
-	case !c.reserve(call.GetTenant(), size):
-		s.send(c.id, &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_BUSY, RetryAfterMicros: memoryRetry.Microseconds()})
+	case !s.reserve(c, call, size):
+		s.queueForMemory(c, call, size)
 	case !s.server.enter():
 		c.memory.Release()
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_STOPPED)
@@ -118,17 +118,6 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 		return true, nil
 	}
 	return false, nil
-}
-
-// reserve takes the memory for a large request before its parts are read. It cannot wait, because the peer's other
-// calls are behind this one on the stream.
-func (c *incomingCall) reserve(tenant string, size int64) bool {
-	if size <= partBytes {
-		return true
-	}
-
-	c.memory = c.session.server.memory.Open(tenant)
-	return c.memory.TryGrow(requestCopies*size, requestCopies*size)
 }
 
 // register records an accepted call. The caller holds the lock.
@@ -235,6 +224,9 @@ func (s *session) cancel(id uint64) {
 	c := s.calls[id]
 	if c != nil {
 		c.cancelled = true
+	}
+	if q := s.queued[id]; q != nil {
+		q.leave()
 	}
 	s.mu.Unlock()
 	if c != nil {

@@ -30,6 +30,7 @@ type session struct {
 	mu       sync.Mutex
 	out      outbox
 	calls    map[uint64]*incomingCall
+	queued   map[uint64]*queuedCall
 	held     int64 // bytes of the requests in calls
 	closing  bool  // accepts no more calls, and ends when all replies are sent
 	over     bool
@@ -58,6 +59,7 @@ func newSession(ctx context.Context, s *Server) *session {
 		ctx:      ctx,
 		out:      newOutbox(s.buffers),
 		calls:    map[uint64]*incomingCall{},
+		queued:   map[uint64]*queuedCall{},
 		eased:    make(chan struct{}, 1),
 		pausedAt: s.cfg.MaxHeld / 2,
 	}
