@@ -61,7 +61,7 @@ func (j *Job) parseAndChunk(
 	held *sched.Slot,
 ) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	began := time.Now()
-	parsed, err := j.parseBlob(ctx, source.Blob, held)
+	parsed, err := j.parseBlob(ctx, source.Blob, pipeline.ScanPlan{}, held)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -26,6 +26,8 @@ type ParseRequest struct {
 	Size      int64 // in bytes
 	// Yield wraps a wait for a parser or for OCR, so that the caller can free its processing slot. It may be nil.
 	Yield func(wait func() error) error
+	// Scan divides the OCR of a long scan among several parses.
+	Scan pipeline.ScanPlan
 	// BeginOCRCall is told of each call to an OCR service. It may be nil.
 	BeginOCRCall func() (end func())
 }

@@ -36,13 +36,9 @@ func (j *Job) requester(ownerSlots int) offload.Requester {
 }
 
 // parseAnywhere has a source parsed by another node, or by local.
-func (j *Job) parseAnywhere(
-	ctx context.Context,
-	source kb.Source,
-	local func() (*pipeline.Parsed, error),
-) (*pipeline.Parsed, error) {
+func (j *Job) parseAnywhere(ctx context.Context, source kb.Source, local offload.LocalParse) (*pipeline.Parsed, error) {
 	if !j.mayOffloadParsing(ctx, source) {
-		return local()
+		return local(pipeline.ScanPlan{})
 	}
 
 	defer j.Profile.Begin(offload.InStep)()
@@ -50,8 +46,14 @@ func (j *Job) parseAnywhere(
 	j.watch.stop()
 	j.reportStage(kb.StateParsing, 0)
 
+	// A scan leaves the tenant's last permit to a new document.
+	requester := j.requester(j.Pipeline.Slots.TenantSlots())
+	if limit := j.MaxSlots - 1; limit > 1 && j.Permit != nil {
+		requester.BorrowPermit = func(ctx context.Context) (func(), error) { return j.Permit.Borrow(ctx, limit) }
+	}
+
 	file := offload.Source{Blob: source.Blob, Name: j.Doc.Name, MediaType: j.Doc.MediaType, Size: source.Size}
-	return j.Pipeline.Dispatcher.Parse(ctx, j.requester(j.Pipeline.Slots.TenantSlots()), file, local)
+	return j.Pipeline.Dispatcher.Parse(ctx, requester, file, local)
 }
 
 // mayOffloadParsing reports whether parsing a source is costly, and depends on nothing but the source.

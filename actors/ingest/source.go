@@ -181,12 +181,19 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 	defer slot.Release()
 
 	began := time.Now()
-	parsed, err := j.parseAnywhere(ctx, source, func() (*pipeline.Parsed, error) {
+	parsed, err := j.parseAnywhere(ctx, source, func(plan pipeline.ScanPlan) (*pipeline.Parsed, error) {
 		if err := slot.Take(); err != nil {
 			return nil, err
 		}
-		began = time.Now()
-		return j.parseBlob(ctx, source.Blob, slot)
+		if isFirstParse := plan.LastPage == 0 && plan.Known.ByPicture == nil; isFirstParse {
+			began = time.Now()
+		}
+
+		parsed, err := j.parseBlob(ctx, source.Blob, plan, slot)
+		if err != nil || parsed.ScanPart != nil {
+			slot.Release() // the run may wait for other nodes next
+		}
+		return parsed, err
 	})
 	if err != nil {
 		return nil, nil, err
@@ -197,7 +204,12 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 }
 
 // parseBlob parses a stored source on this node.
-func (j *Job) parseBlob(ctx context.Context, blob string, held *sched.Slot) (*pipeline.Parsed, error) {
+func (j *Job) parseBlob(
+	ctx context.Context,
+	blob string,
+	plan pipeline.ScanPlan,
+	held *sched.Slot,
+) (*pipeline.Parsed, error) {
 	j.reportStage(kb.StateParsing, 0)
 	body, info, err := j.Pipeline.Blobs.OpenBlob(ctx, j.Scope.Tenant, blob)
 	if err != nil {
@@ -210,6 +222,7 @@ func (j *Job) parseBlob(ctx context.Context, blob string, held *sched.Slot) (*pi
 	return j.parseSource(ctx, ParseRequest{
 		Body: body,
 		Size: info.Size,
+		Scan: plan,
 		Yield: func(wait func() error) error {
 			isYielding = true
 			defer func() { isYielding = false }()

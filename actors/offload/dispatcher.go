@@ -108,6 +108,11 @@ func (d *Dispatcher) run(ctx context.Context, j job) error {
 	health, room := need{kind: needHealth}, need{needRoom, j.step.GetTenant()}
 	needs := []need{health, room, j.engine}
 
+	ocr := need{needOCR, j.step.GetParse().GetOcr()}
+	if isScan := j.step.GetParse().GetLastPage() > 0; isScan {
+		needs = append(needs, ocr)
+	}
+
 	var tried []*helper
 	var failedOn *helper
 	for losses := 0; ; {
@@ -134,7 +139,6 @@ func (d *Dispatcher) run(ctx context.Context, j job) error {
 		case nodev1.StepOutcome_STEP_OUTCOME_INCOMPATIBLE:
 			d.noteMismatch(h, j.engine)
 		case nodev1.StepOutcome_STEP_OUTCOME_NEEDS_OCR:
-			ocr := need{needOCR, j.step.GetParse().GetOcr()}
 			needs = append(needs, ocr)
 			d.noteMismatch(h, ocr)
 		case nodev1.StepOutcome_STEP_OUTCOME_FAILED:
@@ -199,12 +203,16 @@ func placementCost(steps, slots, rank int) float64 {
 	return float64(rank) + float64(steps)/float64(slots)
 }
 
-func (h *helper) cost() float64 {
-	steps := h.steps
+// load returns the steps of all owners that the helper is believed to have.
+func (h *helper) load() int {
 	if time.Since(h.reportedAt) < loadMaxAge {
-		steps += h.others
+		return h.steps + h.others
 	}
+	return h.steps
+}
 
+func (h *helper) cost() float64 {
+	steps := h.load()
 	if h.IsWorker {
 		return placementCost(steps, h.Slots, rankWorker)
 	}
@@ -290,6 +298,19 @@ func (d *Dispatcher) helperSlots() (slots int) {
 
 	for _, h := range d.listHelpers() {
 		slots += h.Slots
+	}
+	return slots
+}
+
+// freeSlots returns the unused slots of the helpers that meet some needs.
+func (d *Dispatcher) freeSlots(needs ...need) (slots int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, h := range d.listHelpers() {
+		if h.meets(needs...) {
+			slots += max(0, h.Slots-h.load())
+		}
 	}
 	return slots
 }

@@ -7,8 +7,8 @@
 //	          └─▶ the owner's own slot, if that is as free, or if no helper succeeds
 //
 // There is no shared queue. A step goes to the node with the shortest one, and waits in that node's fair scheduler. A
-// run has one step at a time and holds a permit meanwhile, so a tenant's concurrency limit bounds its steps on all
-// nodes together.
+// run holds a permit for each step in progress, so a tenant's concurrency limit bounds its steps on all nodes together.
+// Only a long scan has several at a time, each for a range of its pages.
 //
 // Authority: none. A step is a function of its input and writes nothing. The owner stores and commits the result.
 //

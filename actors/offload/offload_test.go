@@ -33,10 +33,12 @@ type testNode struct {
 	isLost       bool
 	isSearching  atomic.Bool
 	received     atomic.Int64
+	pagesRead    atomic.Int64
 }
 
 func (n *testNode) Version() string                            { return n.version }
 func (n *testNode) OCRVersion(context.Context) (string, error) { return n.ocr, nil }
+func (n *testNode) OCRTime() time.Duration                     { return time.Hour }
 func (n *testNode) Model() string                              { return n.model }
 
 func (n *testNode) Query(context.Context, embed.Input) ([]pipeline.QueryVector, error) {
@@ -51,6 +53,9 @@ func (n *testNode) Passages(ctx context.Context, in []embed.Input) ([]pipeline.E
 func (n *testNode) ParseStep(ctx context.Context, r ParseRequest) (_ *pipeline.Parsed, err error) {
 	if r.Name == "scan" && r.OCRVersion != n.ocr {
 		return nil, ErrNeedsOCR
+	}
+	if r.Name == "book" {
+		return n.readBook(ctx, r)
 	}
 	if n.work != nil {
 		err = n.work(ctx, r.Tenant)
@@ -107,7 +112,7 @@ func (c *testCluster) Send(ctx context.Context, to Peer, step *nodev1.Step) (*no
 
 // parse returns the id of the node that has parsed a file, or the error.
 func (c *testCluster) parse(ctx context.Context, name string) string {
-	local := func() (*pipeline.Parsed, error) { return c.owner.ParseStep(ctx, ParseRequest{}) }
+	local := func(pipeline.ScanPlan) (*pipeline.Parsed, error) { return c.owner.ParseStep(ctx, ParseRequest{}) }
 	parsed, err := c.Parse(ctx, Requester{Tenant: "acme", MaxSlots: 9, OwnerSlots: 1}, Source{Name: name}, local)
 	if err != nil {
 		return err.Error()

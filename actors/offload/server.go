@@ -26,6 +26,8 @@ type Parser interface {
 	Version() string
 	// OCRVersion identifies the OCR engine and its settings. It is "" if the node has none.
 	OCRVersion(ctx context.Context) (string, error)
+	// OCRTime is for how long OCR may work on one source.
+	OCRTime() time.Duration
 	// ParseStep parses a source for another node, and keeps nothing of it. A *pipeline.Error may be the source's fault,
 	// and any other error but [ErrNeedsOCR] is the node's.
 	ParseStep(ctx context.Context, r ParseRequest) (*pipeline.Parsed, error)
@@ -36,6 +38,7 @@ type ParseRequest struct {
 	Source
 	Tenant     string
 	OCRVersion string // of that node
+	Scan       pipeline.ScanPlan
 	// Yield wraps a wait for a parser process or for OCR, and frees the slot meanwhile.
 	Yield func(wait func() error) error
 }
@@ -219,6 +222,11 @@ func (s *Server) parse(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 		Tenant:     step.GetTenant(),
 		OCRVersion: in.GetOcr(),
 		Yield:      slot.Yield,
+		Scan: pipeline.ScanPlan{
+			MaySplit:  in.GetMaySplit(),
+			FirstPage: int(in.GetFirstPage()),
+			LastPage:  int(in.GetLastPage()),
+		},
 	})
 	if err != nil {
 		return nil, err

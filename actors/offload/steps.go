@@ -16,6 +16,9 @@ type Requester struct {
 	MaxSlots    int // the tenant's concurrency limit
 	OwnerSlots  int // how many such steps the owner runs at a time
 	LowPriority bool
+
+	// BorrowPermit waits until the run may have one more step in progress. If it is nil, scans are not split.
+	BorrowPermit func(context.Context) (release func(), err error)
 }
 
 func (r Requester) newStep() *nodev1.Step {
@@ -33,39 +36,64 @@ type Source struct {
 	Size                  int64
 }
 
-// Parse returns the text of a source, from a helper or from local. An error is that of ctx or of local.
-func (d *Dispatcher) Parse(
-	ctx context.Context,
-	r Requester,
-	source Source,
-	local func() (*pipeline.Parsed, error),
-) (parsed *pipeline.Parsed, err error) {
+// LocalParse parses a source on the owner. It is called only on the goroutine of its run.
+type LocalParse func(pipeline.ScanPlan) (*pipeline.Parsed, error)
+
+// parseTask is one source, which may take several steps.
+type parseTask struct {
+	Requester
+	dispatcher  *Dispatcher
+	source      Source
+	parser, ocr string // the owner's versions
+	local       LocalParse
+}
+
+// Parse returns the text of a source, from helpers or from local. An error is that of ctx or of local.
+func (d *Dispatcher) Parse(ctx context.Context, r Requester, from Source, local LocalParse) (*pipeline.Parsed, error) {
 	own := d.server.cfg.Parser
 	ocr, err := own.OCRVersion(ctx)
 	if err != nil {
-		return local() // which reports the broken OCR if the source needs it
+		return local(pipeline.ScanPlan{}) // which reports the broken OCR if the source needs it
 	}
 
-	step := r.newStep()
+	t := parseTask{Requester: r, dispatcher: d, source: from, parser: own.Version(), ocr: ocr, local: local}
+	parsed, err := t.runStep(ctx, pipeline.ScanPlan{MaySplit: r.BorrowPermit != nil && d.helperSlots() > 0})
+	if err != nil || parsed.ScanPart == nil {
+		return parsed, err
+	}
+
+	known := newSplitScan(t, parsed.ScanPart).read(ctx)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return local(pipeline.ScanPlan{Known: known})
+}
+
+// runStep runs one parse on any node.
+func (t parseTask) runStep(ctx context.Context, plan pipeline.ScanPlan) (parsed *pipeline.Parsed, err error) {
+	step := t.newStep()
 	step.Input = &nodev1.Step_Parse{Parse: &nodev1.ParseStep{
-		Blob:      source.Blob,
-		SizeBytes: source.Size,
-		Name:      []byte(source.Name),
-		MediaType: []byte(source.MediaType),
-		Parser:    own.Version(),
-		Ocr:       ocr,
+		Blob:      t.source.Blob,
+		SizeBytes: t.source.Size,
+		Name:      []byte(t.source.Name),
+		MediaType: []byte(t.source.MediaType),
+		Parser:    t.parser,
+		Ocr:       t.ocr,
+		MaySplit:  plan.MaySplit,
+		FirstPage: int32(plan.FirstPage),
+		LastPage:  int32(plan.LastPage),
 	}}
 
-	err = d.run(ctx, job{
+	err = t.dispatcher.run(ctx, job{
 		step:       step,
-		engine:     need{needParser, own.Version()},
-		ownerSlots: r.OwnerSlots,
+		engine:     need{needParser, t.parser},
+		ownerSlots: t.OwnerSlots,
 		accept: func(result *nodev1.StepResult) (err error) {
 			parsed, err = sandbox.DecodeParsed(result.GetParsed())
 			return err
 		},
 		runLocally: func() (err error) {
-			parsed, err = local()
+			parsed, err = t.local(plan)
 			return err
 		},
 	})

@@ -268,6 +268,17 @@ func (permit *Permit) Acquire(ctx context.Context) error {
 	}
 }
 
+// Borrow waits for a further permit for the same run, until its knowledge base has fewer than maxRuns. Documents that
+// are not searchable yet go first.
+func (permit *Permit) Borrow(ctx context.Context, maxRuns int) (release func(), err error) {
+	further := permit.pool.NewPermit(permit.key, permit.kb, kb.PendingReindex, maxRuns, permit.lost)
+	if err := further.Acquire(ctx); err != nil {
+		further.Release()
+		return nil, err
+	}
+	return further.Release, nil
+}
+
 // adopt transfers what got holds to this permit.
 func (permit *Permit) adopt(got *Permit) {
 	p := permit.pool

@@ -56,6 +56,9 @@ type Parsed struct {
 	Metadata  map[string]string // the file's own metadata (author, created …)
 	Warnings  []string          // what was skipped and why
 
+	// ScanPart replaces the text if the [ScanPlan] has ended the parse early.
+	ScanPart *ScanPart `json:",omitempty"`
+
 	// HardPages has the pages of a PDF or image file whose text layer lacks what they show, in ascending order.
 	HardPages []HardPage `json:",omitempty"`
 	// PageWarnings has those of Warnings again that say why the text of some pages is missing or unreliable.

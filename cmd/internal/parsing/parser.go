@@ -33,7 +33,7 @@ type Parser struct {
 
 // Parse implements ingest.Parser.
 func (p *Parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
-	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Yield: r.Yield}
+	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Yield: r.Yield, Scan: r.Scan}
 	req.OCR = observeServiceCalls(p.OCR, r.BeginOCRCall)
 	req.OCRIsService = p.usesOCRService()
 

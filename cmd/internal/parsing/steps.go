@@ -84,6 +84,9 @@ func (s *Steps) OCRVersion(ctx context.Context) (string, error) {
 	return version, nil
 }
 
+// OCRTime implements offload.Parser.
+func (s *Steps) OCRTime() time.Duration { return s.parser.Pool.OCRTime() }
+
 // ParseStep implements offload.Parser.
 func (s *Steps) ParseStep(ctx context.Context, r offload.ParseRequest) (*pipeline.Parsed, error) {
 	request := sandbox.Request{
@@ -93,6 +96,7 @@ func (s *Steps) ParseStep(ctx context.Context, r offload.ParseRequest) (*pipelin
 		OCR:          s.chooseOCR(ctx, r.OCRVersion),
 		OCRIsService: s.parser.usesOCRService(),
 		Yield:        r.Yield,
+		Scan:         r.Scan,
 		NoResume:     true,
 	}
 

@@ -36,6 +36,10 @@ type jobFrame struct {
 	Limits    parse.Limits `json:"limits"`
 	OCR       bool         `json:"ocr"` // the parent recognises pictures
 
+	// Scan lacks its known readings. If HasReadings is set, they follow in a frame before the source.
+	Scan        pipeline.ScanPlan `json:"scan,omitzero"`
+	HasReadings bool              `json:"has_readings,omitempty"`
+
 	// View replaces the parse. See [writeView] for its answer.
 	View *viewFrame `json:"view,omitempty"`
 
@@ -43,6 +47,11 @@ type jobFrame struct {
 	Tables bool `json:"tables,omitempty"`
 	// Records means that a frame of options and a file of records follow. An empty frame ends its answer.
 	Records bool `json:"records,omitempty"`
+}
+
+// allows reports whether a sound worker may answer the job with a part of a scan.
+func (j jobFrame) allows(part *pipeline.ScanPart) bool {
+	return j.Scan.AllowsPart() && part.LastPage > 0 && part.PageCount <= j.Limits.Pages
 }
 
 // answerFrame announces an answer: an error, or a result without its text and

@@ -51,6 +51,9 @@ func NewPool(c Config) (*Pool, error) {
 	return p, nil
 }
 
+// OCRTime returns for how long OCR may work on one source.
+func (p *Pool) OCRTime() time.Duration { return p.cfg.OCRTime }
+
 // Request is one source: the Size bytes of Data, which the worker takes into its memory,
 // or those of Scratch, of which it reads what it needs.
 type Request struct {
@@ -65,6 +68,8 @@ type Request struct {
 	OCR parse.Recognizer
 	// OCRIsService says that OCR works on another machine.
 	OCRIsService bool
+	// Scan divides the OCR of a long scan among several parses.
+	Scan pipeline.ScanPlan
 	// NoResume discards the recognized pages if OCR fails, instead of keeping them for a retry.
 	NoResume bool
 	// Yield wraps a wait for a parser or for OCR, so that the caller can free its processing slot. It may be nil.
@@ -127,6 +132,9 @@ func (p *Pool) parseInTurns(ctx context.Context, r Request) (*pipeline.Parsed, e
 
 	if s.interrupted && !r.NoResume {
 		p.resume.keep(source, s.done)
+	}
+	if a.parsed != nil && a.parsed.ScanPart != nil {
+		a.parsed.ScanPart.OCRTime = s.spent
 	}
 	return a.parsed, err
 }
@@ -234,6 +242,9 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 		Limits:    p.cfg.Limits,
 		OCR:       r.OCR != nil,
 		View:      r.view,
+
+		Scan:        r.Scan,
+		HasReadings: len(r.Scan.Known.ByPicture) > 0,
 	}
 	if r.Scratch != nil {
 		job.Path, job.Key = r.Scratch.f.Name(), r.Scratch.key
@@ -265,6 +276,11 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request) (answer, verdict) {
 	r.scan.beginAttempt()
 	pictures := &recognition{scan: r.scan, worker: w, cfg: p.cfg}
+
+	// A scan has as much time as if this parse had drawn its known pictures too.
+	pictures.pages = len(r.Scan.Known.ByPicture)
+	pictures.more.work = min(time.Duration(pictures.pages)*drawTime, p.cfg.OCRTime)
+
 	var asked func(int) (error, error)
 	if job.OCR {
 		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }

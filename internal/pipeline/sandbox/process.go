@@ -139,6 +139,11 @@ func (p *process) do(j jobFrame, data io.ReaderAt, asked func(pages int) (failed
 	if err := writeJSON(p.stdin, j); err != nil {
 		return answer{broken: err}
 	}
+	if j.HasReadings {
+		if err := writeJSON(p.stdin, j.Scan.Known); err != nil {
+			return answer{broken: err}
+		}
+	}
 	if j.Path == "" {
 		src := &sourceReader{r: io.NewSectionReader(data, 0, j.Size)}
 		n, err := io.Copy(p.stdin, src)
@@ -156,6 +161,9 @@ func (p *process) do(j jobFrame, data io.ReaderAt, asked func(pages int) (failed
 		return readView(p.stdout, j, asked)
 	}
 	parsed, failed, broken := readAnswer(p.stdout, j.ID, j.Limits, asked)
+	if parsed != nil && parsed.ScanPart != nil && !j.allows(parsed.ScanPart) {
+		return answer{broken: fmt.Errorf("%w: unexpected part of a scan", errProtocol)}
+	}
 	return answer{parsed: parsed, failed: failed, broken: broken}
 }
 

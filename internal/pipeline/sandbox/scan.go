@@ -49,7 +49,14 @@ type scan struct {
 }
 
 func (p *Pool) newScan(r Request, c *claim) *scan {
-	return &scan{claim: c, engine: r.OCR, isService: r.OCRIsService, programs: p.programs, timeLimit: p.cfg.OCRTime}
+	return &scan{
+		claim:     c,
+		engine:    r.OCR,
+		isService: r.OCRIsService,
+		programs:  p.programs,
+		timeLimit: p.cfg.OCRTime,
+		spent:     r.Scan.Known.OCRTime,
+	}
 }
 
 func (s *scan) beginAttempt() {

@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -113,7 +115,16 @@ func answerJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, e 
 
 // withSource reads or opens the source of a job, and passes it to run.
 func withSource(r io.Reader, w *bufio.Writer, j jobFrame, run func(parse.Input) error) error {
-	in := parse.Input{Name: j.Name, MediaType: j.MediaType, Size: j.Size, Limits: j.Limits}
+	in := parse.Input{Name: j.Name, MediaType: j.MediaType, Size: j.Size, Limits: j.Limits, Scan: j.Scan}
+	if j.HasReadings {
+		raw, err := readFrame(r, math.MaxInt32)
+		if err == nil {
+			err = json.Unmarshal(raw, &in.Scan.Known)
+		}
+		if err != nil {
+			return fmt.Errorf("read the known pages: %w", err)
+		}
+	}
 	if j.OCR {
 		in.OCR = parent{id: j.ID, r: r, w: w}
 	}

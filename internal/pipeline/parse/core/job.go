@@ -58,6 +58,9 @@ type Input struct {
 	Limits    Limits      // zero fields take the values of [DefaultLimits]
 	OCR       Recognizer  // reads images and scanned pages; if nil, their result reports that OCR is needed
 
+	// Scan applies to a PDF or TIFF file, unless that is embedded in another.
+	Scan pipeline.ScanPlan
+
 	// Rows, if set, receives the rows of delimited text and of a workbook's visible sheets. The parsed text then
 	// lacks them.
 	Rows func(Row) error

@@ -37,6 +37,9 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
+	if part := f.ocrPages.part; part != nil {
+		return &pipeline.Parsed{MediaType: f.mediaType, ScanPart: part}, nil
+	}
 	if e, ok := errors.AsType[*pipeline.Error](f.ocrPages.cause); ok && len(f.ocrPages.done) == 0 {
 		if e.Reason == core.OCRTimeUsedUp {
 			return nil, core.Fail(core.ReasonTimeout, e.Message, e)
@@ -118,25 +121,29 @@ func (f *imageFile) decode(page int) (decoded image.Image, file []byte) {
 func (f *imageFile) read() ([][]pdfLine, error) {
 	errUndecoded := errors.New("the page cannot be decoded")
 	pages := make([][]pdfLine, f.pages())
-	for i := range pages {
+	for i := f.ocrPages.firstIndex(); i < len(pages); i++ {
 		if err := f.ocrPages.job.CheckContext(); err != nil {
 			return nil, err
 		}
-		found, err := f.ocrPages.read(i+1, 1, func() (scan, error) {
+		found, err := f.ocrPages.read(i+1, 1, ocrInput{draw: func() (scan, error) {
 			if decoded, file := f.decode(i); decoded != nil {
 				return scanOfImage(decoded, file)
 			}
 			return scan{}, errUndecoded
-		})
-		if errors.Is(err, errUndecoded) {
+		}})
+		if isRange := f.ocrPages.plan().LastPage > 0; errors.Is(err, errUndecoded) && !isRange {
 			f.ocrPages, f.undecoded = ocrPages{job: f.ocrPages.job}, true
-			return f.ocrPages.read(1, len(pages), func() (scan, error) { return scan{data: f.data}, nil })
+			file := ocrInput{variant: "file", draw: func() (scan, error) { return scan{data: f.data}, nil }}
+			return f.ocrPages.read(1, len(pages), file)
 		}
 		if err != nil {
 			return nil, err
 		}
 		if len(found) > 0 {
 			pages[i] = found[0]
+		}
+		if f.ocrPages.endsAfter(i+1, len(pages)) {
+			break
 		}
 	}
 	return pages, nil

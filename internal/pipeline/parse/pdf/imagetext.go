@@ -94,7 +94,7 @@ func (f *imageFile) readEmbedded() (*pipeline.Parsed, error) {
 		return result("the text was not extracted; " + core.NeedsOCR)
 	}
 
-	pages, err := f.ocrPages.read(1, 1, func() (scan, error) { return scanOfImage(grey, nil) })
+	pages, err := f.ocrPages.read(1, 1, ocrInput{draw: func() (scan, error) { return scanOfImage(grey, nil) }})
 	if err == nil {
 		err = layoutPages(b, pages, nil)
 	}

@@ -2,6 +2,7 @@ package pdf
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -16,11 +17,16 @@ type ocrPages struct {
 	whole                                   []int // of which OCR has read all, not only a picture
 	partial                                 []int // with ruled rows that were not read
 	cause                                   error // the error of the first page that failed
+
+	// For a parse that reads only a part of a scan:
+	kept      map[string][]byte
+	keptBytes int
+	part      *pipeline.ScanPart // set when it has ended
 }
 
 // read runs OCR on an image with count pages, numbered from first, and returns the lines of each. It returns
 // none if the pages are skipped.
-func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdfLine, error) {
+func (s *ocrPages) read(first, count int, picture ocrInput) ([][]pdfLine, error) {
 	numbers := make([]int, count)
 	for i := range numbers {
 		numbers[i] = first + i
@@ -29,31 +35,27 @@ func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdf
 		s.timedOut = append(s.timedOut, numbers...)
 		return nil, nil
 	}
-	drawn, err := picture()
-	if pipeline.ReasonOf(err) == pipeline.ReasonImageTooLarge {
-		return nil, s.skipPages(numbers, err)
-	}
-	if err != nil {
+
+	reading, err := s.recognize(numbers, picture)
+	if reading == nil {
 		return nil, err
 	}
-	drawn, texts, err := recognizeUpright(s.job.Ctx, s.job.In.OCR, drawn, count)
-	if err != nil {
-		return nil, s.skipPages(numbers, err)
-	}
+
+	texts := reading.Texts
 	pages := make([][]pdfLine, min(len(texts), count))
 	for i := range pages {
-		pages[i] = recognizedLines(texts[i], drawn.rules)
+		pages[i] = recognizedLines(texts[i], reading.Rules)
 		switch {
 		case len(pages[i]) == 0:
 			s.empty = append(s.empty, first+i)
 			continue
 		case texts[i].Doubtful:
 			s.doubtful = append(s.doubtful, first+i)
-		case drawn.missesRows(texts[i].Words):
+		case reading.MissesRows[i]:
 			s.partial = append(s.partial, first+i)
 		}
 		s.done = append(s.done, first+i)
-		if !drawn.isPart {
+		if !reading.IsPart {
 			s.whole = append(s.whole, first+i)
 		}
 	}
@@ -61,11 +63,36 @@ func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdf
 	return pages, nil
 }
 
+// recognize draws and reads a picture, unless an earlier parse has done so. It returns nil if its pages are skipped.
+func (s *ocrPages) recognize(numbers []int, picture ocrInput) (*ocrReading, error) {
+	key := fmt.Sprint(numbers[0], "/", picture.variant)
+	if known := s.knownReading(key); known != nil {
+		return known, nil
+	}
+
+	drawn, err := picture.draw()
+	if pipeline.ReasonOf(err) == pipeline.ReasonImageTooLarge {
+		return nil, s.skipPages(numbers, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	drawn, texts, err := recognizeUpright(s.job.Ctx, s.job.In.OCR, drawn, len(numbers))
+	if err != nil {
+		return nil, s.skipPages(numbers, err)
+	}
+
+	reading := newOCRReading(drawn, texts)
+	s.keepReading(key, reading)
+	return reading, nil
+}
+
 // readOptional runs OCR for a page that already has text. It discards, without a warning, a result that is doubtful
 // or that accept rejects. accept may be nil.
 func (s *ocrPages) readOptional(
 	number int,
-	picture func() (scan, error),
+	picture ocrInput,
 	accept func([]pdfLine) bool,
 ) ([]pdfLine, error) {
 	done, doubtful, empty := len(s.done), len(s.doubtful), len(s.empty)

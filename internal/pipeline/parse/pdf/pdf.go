@@ -36,6 +36,9 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	if err := d.readPages(); err != nil {
 		return nil, err
 	}
+	if part := d.ocrPages.part; part != nil {
+		return &pipeline.Parsed{MediaType: core.TypePDF, ScanPart: part}, nil
+	}
 	d.markBookmarks()
 
 	b := j.NewBuilder()
@@ -190,7 +193,7 @@ func (d *pdfDoc) readPages() error {
 	}
 
 	var textBytes, parts, consecutiveFailures int
-	for i := range count.PageCount {
+	for i := d.ocrPages.firstIndex(); i < count.PageCount; i++ {
 		if err := d.job.CheckContext(); err != nil {
 			return err
 		}
@@ -221,6 +224,10 @@ func (d *pdfDoc) readPages() error {
 			return core.TextTooLarge(d.job.Limits)
 		}
 		d.pages = append(d.pages, lines)
+
+		if d.ocrPages.endsAfter(i+1, count.PageCount) {
+			return nil
+		}
 	}
 
 	if len(d.damaged) > 0 && textBytes == 0 {

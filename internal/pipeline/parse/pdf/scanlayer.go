@@ -137,7 +137,7 @@ func evenOutSizes(lines []pdfLine) {
 func (d *pdfDoc) replacePoorLayer(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	if d.job.In.OCR != nil {
 		isBetter := func(found []pdfLine) bool { return qualityOf(found).improvesOn(qualityOf(lines)) }
-		found, err := d.ocrPages.readOptional(number, func() (scan, error) { return p.picture(nil) }, isBetter)
+		found, err := d.ocrPages.readOptional(number, p.ocrInput(nil), isBetter)
 		if err != nil || found != nil {
 			return found, err
 		}

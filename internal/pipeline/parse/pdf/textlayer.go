@@ -63,7 +63,7 @@ func (d *pdfDoc) replaceGarbled(p *pdfPage, number int, lines []pdfLine, share f
 
 	// If only a few characters are garbled, the text layer is still better than the result of OCR.
 	if d.job.In.OCR != nil && share >= ocrGarbledShare {
-		pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil) })
+		pages, err := d.ocrPages.read(number, 1, p.ocrInput(nil))
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (d *pdfDoc) readScan(p *pdfPage, number int, lines []pdfLine, unread *[]int
 		return lines, nil
 	}
 
-	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil, p.textBoxes(lines)...) })
+	pages, err := d.ocrPages.read(number, 1, p.ocrInput(nil, p.textBoxes(lines)...))
 	if err != nil || len(pages) == 0 {
 		return lines, err
 	}
@@ -133,7 +133,7 @@ func (d *pdfDoc) withUnreadText(
 		hidden = slices.DeleteFunc(hidden, p.body().hasCenterOf)
 	}
 
-	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil, hidden...) })
+	pages, err := d.ocrPages.read(number, 1, p.ocrInput(nil, hidden...))
 	if err != nil || len(pages) == 0 {
 		return lines, err
 	}
@@ -182,10 +182,8 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 
 		var found []pdfLine
 		if d.job.In.OCR != nil && letters >= textdetect.Word {
-			render := func() (scan, error) { return p.picture(&area, known...) }
-
 			var err error
-			found, err = d.ocrPages.readOptional(number, render, nil)
+			found, err = d.ocrPages.readOptional(number, p.ocrInput(&area, known...), nil)
 			if err != nil {
 				return nil, err
 			}

@@ -1,0 +1,30 @@
+package pipeline
+
+import "time"
+
+// ScanPlan lets several parses share the OCR of a long scan. The first ends early, others read ranges of its remaining
+// pages, and the last parses the whole source with their readings. The zero value is an ordinary parse.
+type ScanPlan struct {
+	// MaySplit lets the parse end with a [ScanPart] once the source proves to be a long scan.
+	MaySplit bool
+	// FirstPage and LastPage, counted from 1, ask for the [ScanPart] of only these pages.
+	FirstPage, LastPage int
+	// Known is what earlier parses have read. Any picture that it lacks is read as usual.
+	Known ScanReadings `json:"-"`
+}
+
+// AllowsPart reports whether the result may be a [ScanPart].
+func (p ScanPlan) AllowsPart() bool { return p.MaySplit || p.LastPage > 0 }
+
+// ScanPart is the result of a parse that has read only some pages of a scan.
+type ScanPart struct {
+	ScanReadings
+	LastPage  int // that was read
+	PageCount int // of the source
+}
+
+// ScanReadings are results of OCR for one source. Only a parser of the same build understands them.
+type ScanReadings struct {
+	ByPicture map[string][]byte
+	OCRTime   time.Duration // that they took
+}
