@@ -23,6 +23,7 @@ type syntheticEmbedder struct {
 	directions [1 << 12][latentDims / 4]uint64
 	axes       [latentDims][dims / 4]uint64
 	onRequest  func(texts []string) // optional
+	admits     func(texts int) bool // nil: no rate limit
 }
 
 const eachLane = 0x0001_0001_0001_0001
@@ -125,6 +126,11 @@ func (g *syntheticEmbedder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Input []string }
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || len(asked.Input) == 0 {
 		http.Error(w, "no texts", http.StatusBadRequest)
+		return
+	}
+	if g.admits != nil && !g.admits(len(asked.Input)) {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "rate limit exceeded", http.StatusTooManyRequests)
 		return
 	}
 	if g.onRequest != nil {

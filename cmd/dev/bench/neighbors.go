@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,33 +22,42 @@ const (
 	quietUploadEvery = 100 * time.Millisecond
 	// noiseLead is how long the noisy tenant has the node to itself, to fill the queues.
 	noiseLead = 500 * time.Millisecond
+	// maxQuietLag is how long after the last upload the quiet tenant's documents must be ready.
+	maxQuietLag = 30 * time.Second
 )
 
-// neighborsBench measures a quiet tenant's latency while another tenant on its node makes costly calls (P20). The
+// neighborsBench measures a quiet tenant's latency while other tenants on its nodes make costly calls (P20). The
 // control uses as much CPU time in other processes, which shows what the operating system's scheduler achieves.
 type neighborsBench struct {
 	stores, kinds    []string
 	records, clients int
+	tenants          int
+	isMixed          bool
 	lasts            time.Duration
 
 	corpus *corpus
 	quiet  api
 	sent   atomic.Int64 // numbers the requests, so that none is answered from a cache
+	isOver atomic.Bool  // the noise should end
+	quota  embeddingQuota
 }
 
 // quietResult is what the quiet tenant saw.
 type quietResult struct {
 	searches, uploads probeResults
-	cores             float64 // that the server, its store and all clients used meanwhile
-	foreignCores      float64 // that other programs used, which makes the comparison unreliable
+	lag               time.Duration // from the last upload until all were ready
+	cores             float64       // that the server, its store and all clients used meanwhile
+	foreignCores      float64       // that other programs used, which makes the comparison unreliable
 }
 
 func neighborsMode(fs *flag.FlagSet) measurement {
 	b := &neighborsBench{corpus: newCorpus(1, 5, false)}
-	intVar(fs, &b.records, "records", 25_000, changedRecords, "records of the noisy tenant")
+	intVar(fs, &b.tenants, "tenants", 1, 1, "noisy tenants")
+	fs.BoolVar(&b.isMixed, "mixed", false, "make all kinds of calls at once, each by a tenant of its own")
+	intVar(fs, &b.records, "records", 25_000, changedRecords, "records of each noisy tenant")
 	intVar(fs, &b.clients, "clients", 32, 1, "its concurrent calls")
 	fs.DurationVar(&b.lasts, "lasts", 20*time.Second, "time for each kind of call, and for its control")
-	choicesVar(fs, &b.stores, "stores", []string{"embedded", "postgres"}, "the stores")
+	choicesVar(fs, &b.stores, "stores", []string{"embedded", "postgres", "cluster"}, "the deployments")
 
 	var names []string
 	for _, kind := range new(noisyTenant).kinds() {
@@ -59,6 +69,11 @@ func neighborsMode(fs *flag.FlagSet) measurement {
 
 func (b *neighborsBench) run(ctx context.Context, e *env) error {
 	e.synthetic.onRequest = delaySlowQueries
+	e.synthetic.admits = b.quota.admits
+	if b.isMixed {
+		b.tenants = len(b.kinds)
+	}
+
 	for _, store := range b.stores {
 		if err := errors.Join(b.runOn(ctx, e, store), e.cleanUp()); err != nil {
 			return fmt.Errorf("%s: %w", store, err)
@@ -67,35 +82,53 @@ func (b *neighborsBench) run(ctx context.Context, e *env) error {
 	return nil
 }
 
-func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error {
-	s := e.newServer("neighbors-"+store, e.embedding)
-	if store == "postgres" {
-		fleet, err := e.newFleet(ctx, "neighbors", e.embedding, defaultWAL()...)
-		if err != nil {
-			return err
-		}
-		s = fleet.add()
+// startNodes starts the servers of a deployment.
+func (b *neighborsBench) startNodes(ctx context.Context, e *env, store string) ([]*server, error) {
+	name, settings := "neighbors-"+store, e.embedding+e.startLLM()
+	if store == "embedded" {
+		s := e.newServer(name, settings)
+		return []*server{s}, s.start(ctx)
 	}
 
-	noisy, err := startNoisyTenant(ctx, s, b.records)
+	f, err := e.newFleet(ctx, name, settings, defaultWAL()...)
+	if err != nil {
+		return nil, err
+	}
+
+	size := 1
+	if store == "cluster" {
+		size = clusterNodes
+	}
+	err = f.grow(ctx, size)
+	return f.members, err
+}
+
+func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error {
+	nodes, err := b.startNodes(ctx, e, store)
 	if err != nil {
 		return err
 	}
-	if err := b.createQuietTenant(ctx, s); err != nil {
+	settle := func() error {
+		return inParallel(len(nodes), len(nodes), func(i int) error { return nodes[i].awaitIdle(ctx) })
+	}
+
+	noisy := make([]*noisyTenant, b.tenants)
+	for i := range noisy {
+		if noisy[i], err = b.newNoisyTenant(ctx, nodes[i%len(nodes)], fmt.Sprint("noisy-", i)); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(b.createQuietTenant(ctx, nodes[0]), settle()); err != nil {
 		return err
 	}
 
 	alone := b.probe(ctx)
 	note("%s, alone: searches %s; uploads %s", store, alone.searches, alone.uploads)
 
-	for _, kind := range noisy.kinds() {
-		if !slices.Contains(b.kinds, kind.name) {
-			continue
-		}
-
-		beside, calls, err := b.probeBeside(ctx, kind)
-		if err = errors.Join(err, s.awaitIdle(ctx)); err != nil {
-			return fmt.Errorf("%s: %w", kind.name, err)
+	for _, round := range b.planRounds(noisy) {
+		beside, calls, err := b.probeBeside(ctx, round)
+		if err = errors.Join(err, settle()); err != nil {
+			return fmt.Errorf("%s: %w", round, err)
 		}
 
 		var control quietResult
@@ -104,12 +137,47 @@ func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error 
 			return err
 		}
 
-		setting := fmt.Sprintf("%s store, %d records, %d calls on %.2f cores, other programs on %.2f and %.2f; %s",
-			store, b.records, calls, cores, beside.foreignCores, control.foreignCores, machine())
-		reportBeside("searches beside "+kind.name, beside.searches, control.searches, setting)
-		reportBeside("uploads beside "+kind.name, beside.uploads, control.uploads, setting)
+		setting := fmt.Sprintf("%s, %d × %d records, %d calls on %.2f cores, other programs on %.2f and %.2f; %s",
+			store, b.tenants, b.records, calls, cores, beside.foreignCores, control.foreignCores, machine())
+		reportBeside(fmt.Sprint("searches beside ", round), beside.searches, control.searches, setting)
+		reportBeside(fmt.Sprint("uploads beside ", round), beside.uploads, control.uploads,
+			"all ready after "+ms(beside.lag)+"; "+setting)
 	}
 	return nil
+}
+
+// noiseRound is what each noisy tenant does during one measurement.
+type noiseRound []noiseKind
+
+func (r noiseRound) String() string {
+	var names []string
+	for _, kind := range r {
+		names = append(names, kind.name)
+	}
+	return strings.Join(slices.Compact(names), " + ")
+}
+
+// planRounds returns a round for each kind of call, or one round with all of them.
+func (b *neighborsBench) planRounds(noisy []*noisyTenant) (rounds []noiseRound) {
+	var mixed noiseRound
+	for at, kind := range noisy[0].kinds() {
+		switch {
+		case !slices.Contains(b.kinds, kind.name):
+		case b.isMixed:
+			mixed = append(mixed, noisy[len(mixed)].kinds()[at])
+		default:
+			var round noiseRound
+			for _, t := range noisy {
+				round = append(round, t.kinds()[at])
+			}
+			rounds = append(rounds, round)
+		}
+	}
+
+	if b.isMixed {
+		return []noiseRound{mixed}
+	}
+	return rounds
 }
 
 func reportBeside(workload string, beside, control probeResults, setting string) {
@@ -128,7 +196,7 @@ func (b *neighborsBench) createQuietTenant(ctx context.Context, s *server) error
 		return err
 	}
 	b.quiet.retryFor = 0
-	return s.awaitIdle(ctx)
+	return nil
 }
 
 // probe sends the quiet tenant's hybrid searches and uploads.
@@ -152,34 +220,67 @@ func (b *neighborsBench) probe(ctx context.Context) (r quietResult) {
 	used := own.read()
 	r.cores = float64(used.cpu+costOfChildren().since(children).cpu) / float64(used.wall)
 	r.foreignCores = max(0, float64(used.host)/float64(used.wall)-r.cores)
+
+	// An upload that is accepted but not processed has failed too.
+	ended := time.Now()
+	if err := b.awaitQuietDocuments(ctx); err != nil {
+		note("The quiet tenant's documents are not ready: %v", err)
+		r.uploads.failures++
+	}
+	r.lag = time.Since(ended)
 	return r
 }
 
-// probeBeside probes while the noisy tenant repeats one kind of call. It also returns how many of those succeeded.
-func (b *neighborsBench) probeBeside(ctx context.Context, kind noiseKind) (quietResult, int64, error) {
-	clients := b.clients
-	if kind.isBulk {
-		clients = 1
+func (b *neighborsBench) awaitQuietDocuments(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, maxQuietLag)
+	defer cancel()
+
+	k, err := b.quiet.state(ctx)
+	if err != nil {
+		return err
+	}
+
+	var all int64
+	for _, n := range k.GetDocumentCounts() {
+		all += n
+	}
+	return b.quiet.awaitReady(ctx, int(all))
+}
+
+// probeBeside probes while the noisy tenants repeat their calls. It also returns how many of those they made.
+func (b *neighborsBench) probeBeside(ctx context.Context, round noiseRound) (quietResult, int64, error) {
+	liftLimit := func() {}
+	if slices.ContainsFunc(round, func(k noiseKind) bool { return k.limitsEmbedding }) {
+		liftLimit = b.quota.enforce()
 	}
 
 	var noise errgroup.Group
-	var isOver atomic.Bool
 	var calls atomic.Int64
-	for range clients {
-		noise.Go(func() error {
-			for !isOver.Load() {
-				if err := kind.send(ctx, int(b.sent.Add(1))); err != nil {
-					return err
-				}
-				calls.Add(1)
+	repeat := func(kind noiseKind) error {
+		for !b.isOver.Load() {
+			if err := kind.send(ctx, int(b.sent.Add(1))); err != nil {
+				return err
 			}
-			return nil
-		})
+			calls.Add(1)
+		}
+		return nil
+	}
+
+	b.isOver.Store(false)
+	for _, kind := range round {
+		clients := b.clients
+		if kind.isBulk {
+			clients = 1
+		}
+		for range clients {
+			noise.Go(func() error { return repeat(kind) })
+		}
 	}
 
 	err := ctxtime.Sleep(ctx, noiseLead)
 	result := b.probe(ctx)
-	isOver.Store(true)
+	b.isOver.Store(true)
+	liftLimit()
 
 	err = errors.Join(err, noise.Wait())
 	return result, calls.Load(), err

@@ -2,21 +2,25 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/client"
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 const (
 	changedRecords = 4000
 	catalogFile    = "products.jsonl"
-	// slowWord marks the queries for which the embedding service takes a second.
-	slowWord = "sluggish"
 )
 
 // noisyTenant has a catalog of products, and makes costly calls on it.
@@ -24,6 +28,8 @@ type noisyTenant struct {
 	granaryShop
 	products []catalogItem
 	revision int64 // after the import
+	answers  granaryv1connect.AskServiceClient
+	isOver   *atomic.Bool // the measurement has ended
 }
 
 // noiseKind is a kind of costly call. Each n gives another request.
@@ -31,6 +37,8 @@ type noiseKind struct {
 	name   string
 	send   func(ctx context.Context, n int) error
 	isBulk bool // one client makes it
+
+	limitsEmbedding bool // the embedding service has a rate limit meanwhile
 }
 
 func (t *noisyTenant) kinds() []noiseKind {
@@ -43,16 +51,36 @@ func (t *noisyTenant) kinds() []noiseKind {
 		{name: "history", send: t.searchThePast},
 		{name: "slow-embedding", send: t.searchSlowly},
 		{name: "reimport", send: t.importChanges, isBulk: true},
+		{name: "reindex", send: t.reindex, isBulk: true},
+		{name: "scans", send: t.uploadScan},
+		{name: "uploads", send: t.uploadLargeFile},
+		{name: "answers", send: t.ask},
+		// The last, because the server keeps its ingestion slow for some minutes afterwards.
+		{name: "limited-embedding", send: t.importChanges, isBulk: true, limitsEmbedding: true},
 	}
 }
 
-// startNoisyTenant starts a server and imports the catalog.
-func startNoisyTenant(ctx context.Context, s *server, records int) (*noisyTenant, error) {
-	t := &noisyTenant{granaryShop: granaryShop{server: s}, products: newCatalog(records).products}
-	if err := t.start(ctx); err != nil {
+// newNoisyTenant creates a tenant that calls a server, and imports its catalog.
+func (b *neighborsBench) newNoisyTenant(ctx context.Context, s *server, name string) (*noisyTenant, error) {
+	caller, err := s.env.login(name, "bench", "admin")
+	if err != nil {
 		return nil, err
 	}
-	t.json = false // to spare the cores of this process
+	token := strings.TrimPrefix(caller.header.Get("Authorization"), "Bearer ")
+	streams, err := client.New("http://"+s.address, client.Token(token))
+	if err != nil {
+		return nil, err
+	}
+
+	t := &noisyTenant{
+		granaryShop: granaryShop{server: &server{api: caller.at(s), env: s.env}},
+		products:    newCatalog(b.records).products,
+		answers:     granaryv1connect.NewAskServiceClient(streams.Conn()),
+		isOver:      &b.isOver,
+	}
+	if err := t.create(ctx); err != nil {
+		return nil, err
+	}
 
 	if err := t.importProducts(ctx, t.products); err != nil {
 		return nil, err
@@ -68,8 +96,8 @@ func (t *noisyTenant) importProducts(ctx context.Context, products []catalogItem
 		return err
 	}
 
-	path := filepath.Join(t.env.dir, catalogFile)
-	if err := os.WriteFile(path, data, 0o600); err != nil {
+	path := filepath.Join(t.env.dir, t.tenant, catalogFile)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600)); err != nil {
 		return err
 	}
 	return t.importFile(ctx, path, len(t.products))
@@ -124,10 +152,43 @@ func (t *noisyTenant) searchSlowly(ctx context.Context, n int) error {
 	return t.call(ctx, "SearchService/Search", request, nil)
 }
 
-func delaySlowQueries(texts []string) {
-	if strings.HasPrefix(texts[0], slowWord) {
-		time.Sleep(time.Second)
+func (t *noisyTenant) ask(ctx context.Context, n int) error {
+	request := &granaryv1.AskRequest{KnowledgeBase: t.kb, Question: t.query(n), Wait: true}
+	stream, err := t.answers.Ask(ctx, request)
+	if err != nil {
+		return err
 	}
+	defer func() { _ = stream.Close() }()
+
+	for err == nil {
+		_, err = stream.Receive()
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if delay, isBusy := (client.Retrier{}).Delay(err, 0); isBusy {
+		return ctxtime.Sleep(ctx, min(delay, time.Second))
+	}
+	return err
+}
+
+// reindex builds a new generation, and discards it when it is ready or the measurement is over.
+func (t *noisyTenant) reindex(ctx context.Context, _ int) error {
+	request := &granaryv1.RebuildKnowledgeBaseRequest{Name: t.kb, Rechunk: true, Hold: true}
+	if err := t.call(ctx, "KnowledgeBaseService/RebuildKnowledgeBase", request, nil); err != nil {
+		return err
+	}
+
+	isReady := func(g *granaryv1.Generation) bool {
+		return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
+	}
+	err := poll(ctx, filePoll, func() (bool, error) {
+		k, err := t.state(ctx)
+		return slices.ContainsFunc(k.GetGenerations(), isReady) || t.isOver.Load(), err
+	})
+
+	cancel := &granaryv1.ControlRebuildRequest{Name: t.kb, Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL}
+	return errors.Join(err, t.call(ctx, "KnowledgeBaseService/ControlRebuild", cancel, nil))
 }
 
 func (t *noisyTenant) importChanges(ctx context.Context, n int) error {
