@@ -59,7 +59,8 @@ func New(server string, choices ...Option) (*Client, error) {
 	}
 
 	web := responseChecker{next: o.http, onWarning: o.onWarning}
-	conn := connect.NewClient(connecthttp.NewTransport(web, strings.TrimRight(server, "/")), o.headers)
+	transport := connecthttp.NewTransport(web, strings.TrimRight(server, "/"))
+	conn := connect.NewClient(transport, Retrier{}.RetryTransfers, o.headers)
 	return &Client{
 		conn:   conn,
 		kbs:    granaryv1connect.NewKnowledgeBaseServiceClient(conn),

@@ -2,11 +2,15 @@ import type { DescMessage, DescMethodStreaming, DescMethodUnary, MessageInitShap
 import type { ContextValues, StreamResponse, Transport, UnaryResponse } from "@connectrpc/connect";
 import { errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
 import { serializable } from "./json.js";
+import { Replay } from "./replay.js";
 import { checkMessage } from "./strict.js";
 import { parseWarnings } from "./warnings.js";
 
 /** The maximum total backoff of one call. */
 export const budgetMs = 30_000;
+
+/** The streams that a refusal leaves without effect, and that no caller repeats by itself. */
+const transfers = /^((Export|Import)(KnowledgeBase|Tenant)|ExportAudit|Download(Document|File))$/;
 
 /**
  * A transport that retries transient failures and throws typed errors. All attempts carry the same
@@ -70,15 +74,52 @@ export class Repeating implements Transport {
     context?: ContextValues,
   ): Promise<StreamResponse<I, O>> {
     const requests = method.methodKind === "server_streaming" ? await checked(method.input, input) : input;
+    // A stream may last for days, unless somebody says how long.
+    const open = (from: typeof input) => this.to.stream(method, signal, timeoutMs ?? 0, header, from, context);
     try {
-      // A stream may last for days, unless somebody says how long.
-      const answer = await this.to.stream(method, signal, timeoutMs ?? 0, header, requests, context);
+      const isTransfer = transfers.test(method.name);
+      const answer = await (isTransfer ? transfer(open, new Replay(method.input, requests), signal) : open(requests));
       this.reached = true;
       this.reportWarnings(answer);
       return { ...answer, message: typed(answer.message) };
     } catch (thrown) {
       throw errorOf(thrown);
     }
+  }
+}
+
+/** Repeats a stream that the server refuses as busy or rate-limited before its first response. */
+async function transfer<I extends DescMessage, O extends DescMessage>(
+  open: (requests: AsyncIterable<MessageInitShape<I>>) => Promise<StreamResponse<I, O>>,
+  requests: Replay<I>,
+  signal: AbortSignal | undefined,
+): Promise<StreamResponse<I, O>> {
+  try {
+    for (let failures = 0, left = budgetMs; ; failures++) {
+      try {
+        const answer = await open(requests.read());
+        const messages = answer.message[Symbol.asyncIterator]();
+        return { ...answer, message: resumed(await messages.next(), messages) };
+      } catch (thrown) {
+        const error = errorOf(thrown);
+        const pause = error instanceof ResourceExhausted ? pauseAfter(error, failures) : undefined;
+        if (pause === undefined || pause > left || !requests.rewind()) {
+          throw error;
+        }
+        left -= pause;
+        await sleep(pause, signal);
+      }
+    }
+  } finally {
+    requests.close();
+  }
+}
+
+/** Yields a message that has been read ahead, and then the others. */
+async function* resumed<T>(first: IteratorResult<T>, rest: AsyncIterator<T>): AsyncGenerator<T> {
+  if (!first.done) {
+    yield first.value;
+    yield* { [Symbol.asyncIterator]: () => rest };
   }
 }
 

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/google/uuid"
 
+	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/internal/login"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -95,8 +96,10 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	consent := a.newConsent()
+	retrier := client.Retrier{Sleep: a.Env.Sleep}
 	client := connect.NewClient(
 		connecthttp.NewTransport(hc, address, connecthttp.WithReadMaxBytes(maxResponse)),
+		retrier.RetryTransfers,
 		authorize(found.Text),
 		consent.intercept,
 	)

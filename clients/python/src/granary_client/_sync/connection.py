@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import re
 import uuid
 from collections.abc import Generator, Iterable, Iterator, Callable
+from contextlib import closing
 from typing import TypeVar
 
 import time
@@ -13,11 +15,41 @@ import httpx
 from .. import _protocol as protocol
 from .._message import Message
 from .._warnings import log_warnings
-from ..errors import DeadlineExceeded, GranaryError, Unavailable
+from ..errors import DeadlineExceeded, GranaryError, ResourceExhausted, Unavailable
 
 M = TypeVar("M", bound=Message)
 
 _CONNECT = 5.0
+
+# The streams that a refusal leaves without effect, and that no caller repeats by itself.
+_TRANSFERS = re.compile(r"ArchiveService/|/ExportAudit$|/Download")
+# A server refuses an import before it reads it, so this only has to exceed what the network buffers.
+_MAX_REPLAY_BYTES = 32 << 20
+
+
+class _Replay:
+    """The frames of a request stream, which can be read again unless too many have been sent."""
+
+    def __init__(self, requests: Iterable[Message], limit: int) -> None:
+        self._rest = requests.__iter__()
+        self._sent: list[bytes] = []
+        self._room = limit
+
+    @property
+    def is_complete(self) -> bool:
+        return self._room >= 0
+
+    def __iter__(self) -> Iterator[bytes]:
+        for frame in self._sent:
+            yield frame
+
+        for request in self._rest:
+            frame = protocol.frame(request.to_json())
+            self._sent.append(frame)
+            self._room -= len(frame)
+            if not self.is_complete:
+                self._sent.clear()
+            yield frame
 
 
 class Connection:
@@ -76,14 +108,10 @@ class Connection:
         return answer.from_json(response.json())
 
     def send(self, method: str, requests: Iterable[Message], answer: type[M], timeout: float | None) -> M:
-        """Makes a client-streaming call. It is not retried."""
-
-        def frames() -> Iterator[bytes]:
-            for request in requests:
-                yield protocol.frame(request.to_json())
-
+        """Makes a client-streaming call. Only an import of an archive is retried."""
+        frames = _Replay(requests, _MAX_REPLAY_BYTES if _TRANSFERS.search(method) else 0)
         found = None
-        for message in self._stream(method, frames(), answer, timeout, timeout):
+        for message in self._stream(method, frames, answer, timeout, timeout):
             found = message
         if found is None:
             raise Unavailable("the server closed the stream without a response")
@@ -94,7 +122,30 @@ class Connection:
         return self._stream(method, protocol.frame(request.to_json()), answer, None, silence)
 
     def _stream(
-        self, method: str, body: bytes | Iterator[bytes], answer: type[M], timeout: float | None, silence: float | None
+        self, method: str, body: bytes | _Replay, answer: type[M], timeout: float | None, silence: float | None
+    ) -> Generator[M, None]:
+        """Repeats a transfer that the server refuses as busy or rate-limited before its first response."""
+        may_retry = _TRANSFERS.search(method) is not None
+        left = protocol.BUDGET
+        failures = 0
+        while True:
+            try:
+                with closing(self._try_stream(method, body, answer, timeout, silence)) as messages:
+                    for message in messages:
+                        may_retry = False
+                        yield message
+                return
+            except ResourceExhausted as error:
+                pause = protocol.pause_after(error, failures)
+                has_request = isinstance(body, bytes) or body.is_complete
+                if pause is None or pause > left or not may_retry or not has_request:
+                    raise
+            left -= pause
+            failures += 1
+            time.sleep(pause)
+
+    def _try_stream(
+        self, method: str, body: bytes | _Replay, answer: type[M], timeout: float | None, silence: float | None
     ) -> Generator[M, None]:
         headers = self._headers("application/connect+json", timeout)
         limits = httpx.Timeout(silence or 60, connect=_CONNECT)
