@@ -1,6 +1,6 @@
 package cluster
 
-import "runtime"
+import "granary.dev/granary/internal/cores"
 
 // Usage is what one grain uses of its node.
 type Usage struct {
@@ -23,13 +23,13 @@ type grainLoad struct {
 func (s *membership) measureGrains() map[Identity]grainLoad {
 	usage := s.cfg.Usage()
 
-	var cores float64
+	var usedCores float64
 	for _, u := range usage {
-		cores += u.Cores
+		usedCores += u.Cores
 	}
-	loadPerCore := maxOverhead / float64(runtime.GOMAXPROCS(0))
-	if cores > 0 {
-		loadPerCore = min(loadPerCore, s.load()/cores)
+	loadPerCore := maxOverhead / float64(cores.Count())
+	if usedCores > 0 {
+		loadPerCore = min(loadPerCore, s.load()/usedCores)
 	}
 
 	loads := make(map[Identity]grainLoad, len(usage))

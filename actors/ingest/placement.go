@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"runtime"
 	"time"
 
 	"granary.dev/granary/actors/offload"
+	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -23,7 +23,7 @@ const (
 
 // BackgroundSlots returns how many CPUs a host gives to work that none of its own users waits for. One stays free for
 // searches and new documents.
-func BackgroundSlots() int { return max(1, runtime.GOMAXPROCS(0)-1) }
+func BackgroundSlots() int { return max(1, cores.Count()-1) }
 
 func (j *Job) requester(ownerSlots int) offload.Requester {
 	return offload.Requester{

@@ -2,10 +2,11 @@ package sched
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
+
+	"granary.dev/granary/internal/cores"
 )
 
 // Scheduler shares a node's processing slots between tenants, and each tenant's share between its
@@ -28,6 +29,7 @@ type Scheduler struct {
 	recheck     *time.Timer   // retries tenants that were held back; nil if there are none
 	clock       time.Duration // virtual time of the last grant
 	lastRelease time.Time
+	contendedAt time.Time // when a task last ended beside another tenant's requests
 	tenants     map[string]*share
 	requests    *Queues         // nil unless the slots stand for cores
 	costPerByte [stages]float64 // in nanoseconds, by stage; 0 if not known yet
@@ -61,7 +63,7 @@ const (
 )
 
 // DefaultSlots returns the number of CPUs plus one.
-func DefaultSlots() int { return runtime.GOMAXPROCS(0) + 1 }
+func DefaultSlots() int { return cores.Count() + 1 }
 
 // NewScheduler returns a scheduler with this many slots. 0 means [DefaultSlots].
 func NewScheduler(slots int) *Scheduler {
@@ -77,6 +79,15 @@ func (s *Scheduler) ShareCoresWith(requests *Queues) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests = requests
+}
+
+// IsContended reports whether one tenant's tasks have recently run beside another's requests.
+func (s *Scheduler) IsContended() bool {
+	const recently = 10 * time.Second // covers the gaps between the batches of an import
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.contendedAt) < recently
 }
 
 // mustLeaveCore reports whether a further task of a tenant would take the last core from its neighbors' requests.
@@ -309,6 +320,9 @@ func (s *Scheduler) release(tenant, kb string, w *waiter, took time.Duration) {
 	s.recordCost(w.work, took)
 	if s.requests != nil {
 		s.requests.Usage.Add(tenant, kb, took)
+		if s.requests.Presence.HasNeighbor(tenant) {
+			s.contendedAt = time.Now()
+		}
 	}
 	s.lastRelease = time.Now()
 	s.recent[tenant] = s.lastRelease

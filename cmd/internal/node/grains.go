@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/connector/registry"
+	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/site"
 )
@@ -133,6 +134,9 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		return actors.Ingestion{}, err
 	}
 
+	slots := sched.NewScheduler(0)
+	n.spawn("spare threads", func(ctx context.Context) { cores.KeepSpareThreads(ctx, slots.IsContended) })
+
 	// URL sources, websites and connectors share one fetcher, and so one address guard.
 	guarded := n.newFetcher()
 	return actors.Ingestion{
@@ -150,7 +154,7 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 			Dial:      guarded.Dialer().Dial,
 			MaxBytes:  guarded.MaxBytes(),
 		},
-		Slots:         sched.NewScheduler(0),
+		Slots:         slots,
 		Transcription: transcription,
 		Offloading:    n.newOffloading(parser),
 	}, nil

@@ -2,13 +2,13 @@ package node
 
 import (
 	"cmp"
-	"runtime"
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/parsing"
+	"granary.dev/granary/internal/cores"
 )
 
 // processesDocuments reports whether the node parses and embeds.
@@ -25,7 +25,7 @@ func (c *Completed) isWorkerOnly() bool {
 func (c *Completed) offeredSlots() int {
 	switch {
 	case c.isWorkerOnly():
-		return runtime.GOMAXPROCS(0)
+		return cores.Count()
 	case c.processesDocuments():
 		return ingest.BackgroundSlots()
 	}
