@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 const (
@@ -118,6 +119,16 @@ func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error 
 			return err
 		}
 	}
+
+	// A node compiles the PDF module once, for its first PDF. That would take the place of the scans.
+	if slices.Contains(b.kinds, "scans") {
+		b.isOver.Store(false)
+		warmUp := func(i int) error { return noisy[i].processFile(ctx, 0, parsetest.SamplePDF()) }
+		if err := inParallel(len(nodes), len(noisy), warmUp); err != nil {
+			return err
+		}
+	}
+
 	if err := errors.Join(b.createQuietTenant(ctx, nodes[0]), settle()); err != nil {
 		return err
 	}
