@@ -1,10 +1,11 @@
 # Default values. See docs/guides/kubernetes.md for installation.
 
-# To transcribe recordings, use an image with ffmpeg (deploy/ffmpeg.Dockerfile) and set config.transcription.url.
 image:
   repository: granary
   tag: ""       # default: the chart's appVersion
-  digest: ""    # sha256:…; overrides the tag
+  # complete: the image TAG-complete, with the embedding model, Tesseract and ffmpeg (deploy/complete.Dockerfile).
+  variant: small
+  digest: ""    # sha256:…; overrides the tag and the variant
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -18,7 +19,8 @@ namespace:
 
 # Create these Secrets before installing. The chart does not create them.
 secrets:
-  # master.key, signing.key, audit.key, receipts.key, gossip.key, redis-password, qdrant-api-key
+  # master.key, signing.key, audit.key, receipts.key, gossip.key, redis-password, qdrant-api-key.
+  # A further key NAME is mounted if `config` names the file /etc/granary/keys/NAME.
   keys: granary-keys
   # ca.crt, tls.crt and tls.key for mutual TLS between nodes, as cert-manager writes them. DNS name: granary-node.
   nodes: granary-nodes
@@ -30,9 +32,25 @@ tls:
 # Server settings (docs/reference/configuration.md). They override the chart's own.
 config: {}
 
-# Each pod downloads the embedding model when it starts, and goes on without it if that fails. To make the model
-# mandatory, set config.embedding.provider to local. Set HF_ENDPOINT in gateway.env and hosts.env to use a mirror.
+# With the small image, each pod downloads the embedding model when it starts, and retries if that fails.
+# To use a mirror, set HF_ENDPOINT in the `env` of gateway, hosts and workers.
 pullModel: true
+
+# The address ranges (CIDR) of your ingress controller or Gateway. Without them, all its clients count as one.
+trustedProxies: []
+
+# CA certificates that the nodes trust in addition to the public ones. Name a ConfigMap or a Secret.
+privateCA:
+  configMapName: ""
+  secretName: ""
+  key: ca.crt
+
+# The following four apply to gateways, hosts and workers.
+serviceAccount:
+  annotations: {}  # such as eks.amazonaws.com/role-arn
+extraVolumes: []
+extraVolumeMounts: []
+podSecurityContext: {}  # replaces the default: user, group and fsGroup 65532
 
 # API nodes. They own no tenants and forward requests to the hosts.
 gateway:
@@ -116,7 +134,8 @@ service:
 ingress:
   enabled: false
   className: ""
-  # For ingress-nginx: stream uploads and responses, and leave size limits to Granary. null removes an annotation.
+  # For ingress-nginx, which is retired: stream uploads and responses, and leave size limits to Granary.
+  # Other controllers need their own equivalents. null removes an annotation.
   annotations:
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
     nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
@@ -191,6 +210,8 @@ bucket:
   name: ""
   prefix: ""
   region: ""  # default: the one in the URL
+  # keys: those in existingSecret. aws: the pod's own identity, see serviceAccount.annotations.
+  credentials: keys
   # A secret with the keys access-key-id and secret-access-key.
   existingSecret: ""
 
@@ -228,7 +249,11 @@ networkPolicies:
   # Networks excluded from egress to websites, model services and identity providers. Add the pod and
   # service networks if they use global IPv6 addresses.
   blockedNetworks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10, "fc00::/7", "fe80::/10"]
-  # Additional `egress` rules for Granary's nodes, for example to an external database.
+  # `to` rules for your own database, if it is in one of those networks: [{ipBlock: {cidr: 10.1.2.0/24}}].
+  database:
+    to: []
+    port: 5432
+  # Additional `egress` rules for Granary's nodes, for example to a model service in the cluster.
   extraEgress: []
 
 # Resources for the Prometheus Operator.

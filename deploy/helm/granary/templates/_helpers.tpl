@@ -26,7 +26,25 @@ granary.dev/node: "true"
 {{- end }}
 
 {{- define "granary.image" -}}
-{{- with .Values.image }}{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}{{ end }}
+{{- with .Values.image }}
+{{- $tag := .tag | default $.Chart.AppVersion }}
+{{- if eq (toString .variant) "complete" }}{{ $tag = printf "%s-complete" (trimSuffix "-complete" $tag) }}{{ end }}
+{{- .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ $tag }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the values set an environment variable for any node: (list $ "NAME").
+The chart then names no file for that secret, because the file would override the variable. */}}
+{{- define "granary.setsEnv" -}}
+{{- $values := (index . 0).Values }}
+{{- range $role := list $values.gateway $values.hosts ($values.workers | default dict) }}
+{{- range $role.env }}{{ if eq .name (index $ 1) }}true{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the bucket's credentials come from a Secret. */}}
+{{- define "granary.hasBucketKeys" -}}
+{{- if and .Values.bucket.url (eq (.Values.bucket.credentials | default "keys") "keys") }}true{{ end }}
 {{- end }}
 
 {{- define "granary.store" -}}

@@ -5,9 +5,16 @@
 {{- $v := index . 2 }}
 {{- $name := include "granary.name" $ }}
 {{- $volume := and (eq $role "gateway") $v.persistence.enabled }}
+{{- $config := include (print $.Template.BasePath "/config.yaml") $ }}
+{{- $keyFiles := regexFindAll `/etc/granary/keys/[-.\w]+` $config -1 | uniq }}
+{{- $ca := $.Values.privateCA | default dict }}
+{{- $hasCA := or $ca.configMapName $ca.secretName }}
+{{- if and $ca.configMapName $ca.secretName }}
+{{- fail "set only one of privateCA.configMapName and privateCA.secretName" }}
+{{- end }}
 metadata:
   annotations:
-    checksum/config: {{ include (print $.Template.BasePath "/config.yaml") $ | sha256sum }}
+    checksum/config: {{ sha256sum $config }}
     {{- with $v.podAnnotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -25,11 +32,9 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   securityContext:
-    runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
+    {{- $user := $.Values.podSecurityContext | default (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}
+    {{- $confined := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+    {{- toYaml (mergeOverwrite $confined $user) | nindent 4 }}
   # Leaves time for the node to drain.
   terminationGracePeriodSeconds: 120
   topologySpreadConstraints:
@@ -64,17 +69,32 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         - name: POD_IP
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        # Where the release runs tells its own database from a copy. Kubernetes puts its CA into every namespace.
+        {{- if not (include "granary.setsEnv" (list $ "GRANARY_INSTALLATION")) }}
+        - name: KUBERNETES_CA
+          valueFrom:
+            configMapKeyRef: {name: kube-root-ca.crt, key: ca.crt}
+        - name: GRANARY_INSTALLATION
+          value: {{ $.Release.Namespace }}/{{ $.Release.Name }} $(KUBERNETES_CA)
+        {{- end }}
+        {{- if $hasCA }}
+        - {name: SSL_CERT_DIR, value: "/etc/ssl/certs:/etc/granary/ca"}
+        {{- end }}
+        {{- if not (include "granary.setsEnv" (list $ "GRANARY_STORE")) }}
+        - {name: GRANARY_STORE_FILE, value: /etc/granary/store/url}
+        {{- end }}
+        # Images up to 0.6.0 do not read the file.
         - name: GRANARY_STORE
           valueFrom:
             secretKeyRef:
               name: {{ include "granary.store" $ }}
               key: {{ $.Values.postgres.existingSecretKey }}
-        {{- if $.Values.redis.enabled }}
+        {{- if and $.Values.redis.enabled (not (has "/etc/granary/keys/redis-password" $keyFiles)) }}
         - name: GRANARY_REDIS_PASSWORD
           valueFrom:
             secretKeyRef: {name: {{ $.Values.secrets.keys }}, key: redis-password}
         {{- end }}
-        {{- if $.Values.qdrant.enabled }}
+        {{- if and $.Values.qdrant.enabled (not (has "/etc/granary/keys/qdrant-api-key" $keyFiles)) }}
         - name: GRANARY_QDRANT_API_KEY
           valueFrom:
             secretKeyRef: {name: {{ $.Values.secrets.keys }}, key: qdrant-api-key}
@@ -105,6 +125,7 @@ spec:
         {{- toYaml $v.resources | nindent 8 }}
       securityContext:
         {{- include "granary.confined" $ | nindent 8 }}
+      # No mount has a subPath, because Kubernetes would not update it when its Secret changes.
       volumeMounts:
         - {name: config, mountPath: /etc/granary/config, readOnly: true}
         - {name: keys, mountPath: /etc/granary/keys, readOnly: true}
@@ -112,10 +133,17 @@ spec:
         {{- if $.Values.tls.secretName }}
         - {name: tls, mountPath: /etc/granary/tls, readOnly: true}
         {{- end }}
-        {{- if $.Values.bucket.url }}
+        {{- if include "granary.hasBucketKeys" $ }}
         - {name: bucket, mountPath: /etc/granary/bucket, readOnly: true}
         {{- end }}
+        {{- if $hasCA }}
+        - {name: ca, mountPath: /etc/granary/ca, readOnly: true}
+        {{- end }}
+        - {name: store, mountPath: /etc/granary/store, readOnly: true}
         - {name: data, mountPath: /var/lib/granary}
+        {{- with $.Values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumes:
     - name: config
       configMap: {name: {{ $name }}}
@@ -124,8 +152,8 @@ spec:
         secretName: {{ $.Values.secrets.keys }}
         defaultMode: 0440
         items:
-          {{- range list "master.key" "signing.key" "audit.key" "receipts.key" "gossip.key" }}
-          - {key: {{ . }}, path: {{ . }}}
+          {{- range $keyFiles }}
+          - {key: {{ base . | quote }}, path: {{ base . | quote }}}
           {{- end }}
     - name: nodes
       secret: {secretName: {{ $.Values.secrets.nodes }}, defaultMode: 0440}
@@ -133,9 +161,26 @@ spec:
     - name: tls
       secret: {secretName: {{ . }}, defaultMode: 0440}
     {{- end }}
-    {{- if $.Values.bucket.url }}
+    {{- if include "granary.hasBucketKeys" $ }}
     - name: bucket
       secret: {secretName: {{ required "bucket.existingSecret is required" $.Values.bucket.existingSecret }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $hasCA }}
+    {{- $items := list (dict "key" ($ca.key | default "ca.crt") "path" "ca.crt") | toJson }}
+    - name: ca
+      {{- if $ca.secretName }}
+      secret: {secretName: {{ $ca.secretName }}, items: {{ $items }}}
+      {{- else }}
+      configMap: {name: {{ $ca.configMapName }}, items: {{ $items }}}
+      {{- end }}
+    {{- end }}
+    - name: store
+      secret:
+        secretName: {{ include "granary.store" $ }}
+        defaultMode: 0440
+        items: [{key: {{ $.Values.postgres.existingSecretKey | quote }}, path: url}]
+    {{- with $.Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- if not $volume }}
     - name: data

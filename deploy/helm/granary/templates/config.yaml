@@ -20,21 +20,37 @@
     "cert_file" (printf "%s/tls.crt" $nodes)
     "key_file" (printf "%s/tls.key" $nodes)
     "gossip_key_file" (printf "%s/gossip.key" $keys)) }}
+{{- if ((.Values.config).encryption).kms_uri }}
+{{- $_ := unset $config "encryption" }}
+{{- end }}
+{{- with .Values.trustedProxies }}
+{{- $_ := set $config "trusted_proxies" . }}
+{{- end }}
 {{- if .Values.tls.secretName }}
 {{- $_ := set $config "tls" (dict "cert_file" "/etc/granary/tls/tls.crt" "key_file" "/etc/granary/tls/tls.key") }}
 {{- end }}
 {{- if or .Values.bucket.url .Values.bucket.name }}
 {{- $bucket := pick .Values.bucket "name" "prefix" "region" }}
 {{- $_ := set $bucket "url" (required "bucket.url is required" .Values.bucket.url) }}
+{{- if include "granary.hasBucketKeys" . }}
 {{- $_ := set $bucket "access_key_id_file" "/etc/granary/bucket/access-key-id" }}
 {{- $_ := set $bucket "secret_access_key_file" "/etc/granary/bucket/secret-access-key" }}
+{{- else }}
+{{- $_ := set $bucket "credentials" .Values.bucket.credentials }}
+{{- end }}
 {{- $_ := set $config "bucket" $bucket }}
 {{- end }}
 {{- if .Values.redis.enabled }}
 {{- $_ := set $config "redis" (dict "addresses" (list (printf "%s-redis:6379" $name))) }}
+{{- if not (include "granary.setsEnv" (list . "GRANARY_REDIS_PASSWORD")) }}
+{{- $_ := set $config.redis "password_file" (printf "%s/redis-password" $keys) }}
+{{- end }}
 {{- end }}
 {{- if .Values.qdrant.enabled }}
 {{- $_ := set $config "qdrant" (dict "url" (printf "http://%s-qdrant:6334" $name)) }}
+{{- if not (include "granary.setsEnv" (list . "GRANARY_QDRANT_API_KEY")) }}
+{{- $_ := set $config.qdrant "api_key_file" (printf "%s/qdrant-api-key" $keys) }}
+{{- end }}
 {{- $_ := set $config "embedding" (dict "vectors" "qdrant") }}
 {{- end }}
 apiVersion: v1

@@ -20,6 +20,10 @@ spec:
   endpoints:
     - port: metrics
       interval: 15s
+      # The operator gives each target the label "service", which displaces the one that alerts and dashboards use.
+      # honorLabels would not do, because a Prometheus resource can override it.
+      metricRelabelings:
+        - {action: replace, sourceLabels: [exported_service], regex: (.+), targetLabel: service}
       {{- if $.Values.tls.secretName }}
       scheme: https
       tlsConfig: {insecureSkipVerify: true} # the certificate names the API's host, not the pod

@@ -39,6 +39,11 @@ spec:
       to:
         - podSelector: {matchLabels: {cnpg.io/cluster: {{ $name }}-postgres}}
     {{- end }}
+    {{- with ($policies.database).to }}
+    - ports: [{port: {{ $policies.database.port | default 5432 }}}]
+      to:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
     {{- range $part, $port := dict "redis" 6379 "qdrant" 6334 }}
     {{- if (index $.Values $part).enabled }}
     - ports: [{port: {{ $port }}}]
