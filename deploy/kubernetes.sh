@@ -37,7 +37,7 @@ build_programs() {
 
 [ -n "${GRANARY_KUBE_PROGRAMS:-}" ] || in_path || build_programs
 . deploy/provide.sh
-provide postgres redis
+provide postgres redis prometheus
 export GRANARY_TEST_REQUIRE_KUBERNETES=1 GRANARY_TEST_REQUIRE_POSTGRES=1 GRANARY_TEST_REQUIRE_REDIS=1
 failed=0
 for module in tools/kube cmd/granary-autoscaler/kubetest deploy/helm/test; do

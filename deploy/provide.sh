@@ -112,6 +112,18 @@ provide_rclone() {
 	export GRANARY_TEST_RCLONE=$PWD/build/rclone/bin/rclone
 }
 
+# The chart is tested with Helm and a real control plane.
+provide_kubernetes() {
+	[ -z "${GRANARY_KUBE_PROGRAMS:-}" ] || return 0
+	if [ ! -x build/kubernetes/bin/helm ]; then
+		has micromamba || return
+		echo "setup: installing Helm and the Kubernetes control plane from conda-forge into build/"
+		micromamba create -y -q -p "$PWD/build/kubernetes" -c conda-forge \
+			kubernetes-helm kubernetes-server kubernetes-client etcd >/dev/null || return
+	fi
+	export GRANARY_KUBE_PROGRAMS=$PWD/build/kubernetes/bin
+}
+
 # The SQL and IMAP connectors are tested against MariaDB, PgBouncer and Dovecot. A small system lacks their libraries.
 provide_connector_servers() {
 	[ -z "${GRANARY_TEST_SERVERS:-}" ] || return 0

@@ -115,7 +115,7 @@ short_tier() {
 provide_tools() {
 	. deploy/provide.sh
 	provide compiler shell_tools postgres redis prometheus browser tesseract ffmpeg root rclone connector_servers nginx sdks
-	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper ollama qdrant_engine keycloak
+	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper ollama qdrant_engine keycloak kubernetes
 }
 
 integration_tier() {
@@ -161,6 +161,19 @@ integration_tier() {
 	cat "$results/e2e.log"
 }
 
+# deployments tests the chart, and follows the guides from the Debian package of the last commit.
+deployments() {
+	(cd deploy/helm/test && go_test -count 1 ./...)
+
+	if [ -z "${GRANARY_TEST_PRIVILEGED:-}" ] || ! has dpkg; then
+		echo "test: left out the Debian package, which needs root on Debian"
+		return
+	fi
+	make release RELEASEFLAGS="-only debs -platforms linux/$(go env GOARCH) -out $root/build/deb" &&
+		RELEASE=build/deb PACKAGES=with_the_guides deploy/packages.sh ||
+		echo "FAIL the guides with the Debian package" | tee -a "$log" "$results/failed"
+}
+
 print_left_out() {
 	echo "test: left out PostgreSQL, Redis, clusters, connectors, OCR, recordings, the browser, the SDKs, the race detector,"
 	echo "      and the unit tests of the gateway, the grains, the CLI and other packages. Run them with: make test-integration"
@@ -200,6 +213,7 @@ long)
 	provide_tools # the core packages have long tests with PostgreSQL
 	(short_tier)
 	integration_tier
+	[ -n "${PACKAGES:-}" ] || deployments
 	;;
 *) echo "usage: $0 short|integration|long" >&2 && exit 2 ;;
 esac

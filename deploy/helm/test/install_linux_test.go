@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"granary.dev/granary/internal/testkit/testbinary"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/redistest"
@@ -51,18 +52,15 @@ func newShell(t *testing.T, c *kube.Cluster) *shell {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(
-		t.Context(),
-		"go",
-		"-C",
-		root,
-		"build",
-		"-o",
-		filepath.Join(s.path, "granary"),
-		"./cmd/granary",
-	).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+
+	// Pods run as another user, who may not be able to enter the checkout.
+	program := filepath.Join(s.path, "granary")
+	if built := os.Getenv(testbinary.Variable); built != "" {
+		run(t, "install", built, program)
+	} else {
+		run(t, "go", "-C", root, "build", "-o", program, "./cmd/granary")
 	}
+
 	for link, to := range map[string]string{
 		filepath.Join(s.path, "kubectl"): tool(t, "kubectl"),
 		filepath.Join(s.path, "helm"):    tool(t, "helm"),
@@ -193,12 +191,6 @@ func TestTheDocumentedCommandsInstallACluster_H1_L4(t *testing.T) {
 		"granary-redis:6379":  redis.Addr(),
 		"granary-qdrant:6334": qdrant.Addr(),
 	}
-	exists := func(name string) {
-		kube.Await(t, "there is "+name, func(ctx context.Context) bool {
-			return c.Do(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/pods/"+name, nil, nil) == nil
-		})
-	}
-	exists("granary-host-1")
 	hosts := []*process{k.run("granary-host-0"), k.run("granary-host-1")}
 	gateway := k.run(k.gateway())
 	for _, p := range append(hosts, gateway) {

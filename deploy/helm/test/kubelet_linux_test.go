@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -43,8 +44,8 @@ type container struct {
 	Env           []struct {
 		Name, Value string
 		ValueFrom   struct {
-			FieldRef     struct{ FieldPath string }
-			SecretKeyRef struct{ Name, Key string }
+			FieldRef                      struct{ FieldPath string }
+			SecretKeyRef, ConfigMapKeyRef struct{ Name, Key string }
 		}
 	}
 	VolumeMounts []struct{ Name, MountPath string }
@@ -76,6 +77,7 @@ type kubelet struct {
 type process struct {
 	pod, ip string
 	log     string // file
+	spec    *pod
 	one     container
 	cmd     *exec.Cmd
 	ended   chan struct{}
@@ -88,21 +90,18 @@ var listens = regexp.MustCompile(`(?m): :(\d+)$`)
 func (k *kubelet) run(name string) *process {
 	k.Helper()
 	var p pod
-	if err := k.api.Do(
-		k.Context(),
-		http.MethodGet,
-		"/api/v1/namespaces/"+namespace+"/pods/"+name,
-		nil,
-		&p,
-	); err != nil {
-		k.Fatal(err)
-	}
+	kube.Await(k, "there is "+name, func(ctx context.Context) bool {
+		return k.api.Do(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/pods/"+name, nil, &p) == nil
+	})
+
+	ip := k.nextIP()
 	k.pods++
 	one, root := p.Spec.Containers[0], openFolder(k)
 	out := &process{
 		pod:   name,
-		ip:    fmt.Sprintf("127.0.10.%d", k.pods),
+		ip:    ip,
 		log:   filepath.Join(root, "log"),
+		spec:  &p,
 		one:   one,
 		ended: make(chan struct{}),
 	}
@@ -118,7 +117,7 @@ func (k *kubelet) run(name string) *process {
 	out.cmd = exec.Command(k.program, args...)
 	out.cmd.Env = []string{"PATH=/none", "HF_HUB_OFFLINE=1"}
 	for name, value := range env {
-		out.cmd.Env = append(out.cmd.Env, name+"="+value)
+		out.cmd.Env = append(out.cmd.Env, name+"="+strings.NewReplacer(replace...).Replace(value))
 	}
 	log, err := os.Create(out.log)
 	if err != nil {
@@ -146,6 +145,23 @@ func (k *kubelet) run(name string) *process {
 	return out
 }
 
+// refresh gives a running pod the current content of its Secrets.
+func (k *kubelet) refresh(p *process) { k.mount(p.spec, filepath.Dir(p.log), p.ip) }
+
+// stop ends pods gracefully, all at once.
+func (k *kubelet) stop(pods ...*process) {
+	k.Helper()
+	for _, p := range pods {
+		check(k, p.cmd.Process.Signal(syscall.SIGTERM))
+	}
+	for _, p := range pods {
+		<-p.ended
+	}
+}
+
+// nextIP is the address that the next pod will get.
+func (k *kubelet) nextIP() string { return fmt.Sprintf("127.0.10.%d", k.pods+1) }
+
 // mount makes the folders that the container sees, and tells where they are.
 func (k *kubelet) mount(p *pod, root, ip string) (replace []string) {
 	k.Helper()
@@ -158,7 +174,7 @@ func (k *kubelet) mount(p *pod, root, ip string) (replace []string) {
 	in := strings.NewReplacer(replace...)
 	for _, v := range p.Spec.Volumes {
 		dir := filepath.Join(root, v.Name)
-		if err := os.Mkdir(dir, 0o770); err != nil {
+		if err := os.MkdirAll(dir, 0o770); err != nil {
 			k.Fatal(err)
 		}
 		k.give(dir, 0o770, p.Spec.SecurityContext.FSGroup)
@@ -186,10 +202,11 @@ func (k *kubelet) mount(p *pod, root, ip string) (replace []string) {
 			k.Fatalf("volume %s is of a kind that the test does not know", v.Name)
 		}
 		for name, text := range files {
-			if err := os.WriteFile(filepath.Join(dir, name), text, 0o400); err != nil {
-				k.Fatal(err)
-			}
-			k.give(filepath.Join(dir, name), 0o440, p.Spec.SecurityContext.FSGroup)
+			// A running process must never see half a file.
+			staged := filepath.Join(root, "staged")
+			check(k, os.WriteFile(staged, text, 0o400))
+			k.give(staged, 0o440, p.Spec.SecurityContext.FSGroup)
+			check(k, os.Rename(staged, filepath.Join(dir, name)))
 		}
 	}
 	return replace
@@ -233,6 +250,12 @@ func (k *kubelet) environment(p *pod, ip string) map[string]string {
 			e.Value = p.Metadata.Name
 		case from.FieldRef.FieldPath == "status.podIP":
 			e.Value = ip
+		case from.ConfigMapKeyRef.Name != "":
+			var c struct{ Data map[string]string }
+			k.get("configmaps", from.ConfigMapKeyRef.Name, &c)
+			if e.Value = c.Data[from.ConfigMapKeyRef.Key]; e.Value == "" {
+				k.Fatalf("%s needs %v", p.Metadata.Name, from.ConfigMapKeyRef)
+			}
 		case from.SecretKeyRef.Name != "":
 			value, ok := k.secret(from.SecretKeyRef.Name)[from.SecretKeyRef.Key]
 			if !ok {

@@ -24,9 +24,26 @@ const (
 	namespace  = "granary"
 )
 
+// inACompany names the only installation with values that 0.6.0 did not have.
+const inACompany = "in a company's cluster"
+
 // installations are values that people may install with, by what they are for.
 var installations = map[string]string{
 	"the defaults": "",
+	inACompany: `
+image: {tag: "1.0", variant: complete}
+ingress: {enabled: true}
+trustedProxies: [10.244.0.0/16]
+privateCA: {configMapName: company, key: bundle.pem}
+serviceAccount: {annotations: {eks.amazonaws.com/role-arn: granary}}
+podSecurityContext: {runAsUser: 1000}
+extraVolumes: [{name: backups, persistentVolumeClaim: {claimName: backups}}]
+extraVolumeMounts: [{name: backups, mountPath: /mnt/backup}]
+bucket: {url: "https://s3.example.com", name: granary, credentials: aws}
+config: {encryption: {kms_uri: "aws-kms://key"}}
+postgres: {enabled: false, existingSecret: database}
+networkPolicies: {database: {to: [{ipBlock: {cidr: 10.1.2.0/24}}], port: 6432}}
+`,
 	"a small cluster": `
 gateway: {autoscaling: {enabled: false}, replicas: 1}
 hosts: {replicas: 1}
@@ -85,6 +102,12 @@ var between = regexp.MustCompile(`(?m)^---\s*$`)
 // render makes the manifests as `helm template` does.
 func render(t testing.TB, values string) []manifest {
 	t.Helper()
+	return renderChart(t, chart, values)
+}
+
+// renderChart is render for the chart in a folder.
+func renderChart(t testing.TB, chart, values string) []manifest {
+	t.Helper()
 	var all []manifest
 	for _, text := range between.Split(run(t, "helm", "template", "granary", chart, "--namespace", namespace, "--values", valuesFile(t, values)), -1) {
 		m := manifest{text: []byte(text)}
@@ -142,4 +165,11 @@ func run(t testing.TB, name string, args ...string) string {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, fmt.Sprint(&errs))
 	}
 	return out.String()
+}
+
+func check(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
 }

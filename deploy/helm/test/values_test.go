@@ -15,6 +15,18 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 			[]string{warning}},
 		"{autoscaler: {enabled: true, gateways: 3-50, hosts: 3-100}, config: {store_connections: 20}}": {
 			[]string{"3020 " + warning}, nil},
+		installations[inACompany]: {
+			[]string{
+				"granary:1.0-complete", "trusted_proxies:", "bundle.pem", "role-arn", "runAsUser: 1000", "claimName: backups",
+				"mountPath: /mnt/backup", "credentials: aws", "port: 6432", "cidr: 10.1.2.0/24",
+			},
+			[]string{"Warning", "master.key", "/etc/granary/bucket", "65532"},
+		},
+		"httpRoute: {enabled: true}":                                          {[]string{"trustedProxies is empty"}, nil},
+		"{ingress: {enabled: true}, config: {trusted_proxies: [10.0.0.0/8]}}": {nil, []string{"trustedProxies is empty"}},
+		"postgres: {enabled: false, existingSecret: own}":                     {[]string{"blocks your database"}, nil},
+		"hosts: {env: [{name: GRANARY_STORE, value: a}, {name: GRANARY_REDIS_PASSWORD, value: b}]}": {
+			[]string{"key: redis-password}", "api_key_file"}, []string{"GRANARY_STORE_FILE", "password_file"}},
 		"workers: {enabled: true}": {[]string{`max_connections: "1200"`}, []string{warning}},
 		"{autoscaler: {enabled: true}, workers: {enabled: true}}": {
 			[]string{`max_connections: "1600"`, "shared_buffers: 256MB"}, []string{warning}},
