@@ -180,6 +180,7 @@ func (c *Cluster) startControllers(ctx context.Context, path string) error {
 		"--kubeconfig="+c.Kubeconfig,
 		"--leader-elect=false",
 		"--secure-port=0",
+		"--root-ca-file="+c.CAFile,
 		"--service-account-private-key-file="+c.file("sa.key"),
 		"--horizontal-pod-autoscaler-sync-period=1s",
 		"--horizontal-pod-autoscaler-cpu-initialization-period=0s",

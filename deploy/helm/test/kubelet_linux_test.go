@@ -243,7 +243,7 @@ func openFolder(t testing.TB) string {
 
 func (k *kubelet) environment(p *pod, ip string) map[string]string {
 	k.Helper()
-	env := map[string]string{}
+	env := map[string]string{"GRANARY_MODELS_DIR": "/var/lib/granary/models"} // as in the image
 	for _, e := range p.Spec.Containers[0].Env {
 		switch from := e.ValueFrom; {
 		case from.FieldRef.FieldPath == "metadata.name":

@@ -48,7 +48,7 @@ func TestAReleaseSurvivesItsFirstMonth_H4(t *testing.T) {
 	r.storeSecrets()
 	r.around.news.Store("threshing")
 	r.startNodes()
-	r.await("note-0", "search", "farm", "note-0", "--mode", "keyword")
+	r.await("about oats", "search", "farm", "oats", "--mode", "keyword")
 
 	r.around.isHubDown.Store(false)
 	r.awaitNodes()
@@ -67,8 +67,8 @@ func TestAReleaseSurvivesItsFirstMonth_H4(t *testing.T) {
 	r.awaitMetric(r.nodes[0], "granary_cluster_paused 0")
 }
 
-// release is an installed chart, with two hosts and a gateway.
-type release struct {
+// liveRelease is an installed chart, with two hosts and a gateway.
+type liveRelease struct {
 	*kubelet
 	shell  *shell
 	around *surroundings
@@ -76,9 +76,9 @@ type release struct {
 	server atomic.Value // the URL of the current gateway
 }
 
-func installRelease(t *testing.T) *release {
+func installRelease(t *testing.T) *liveRelease {
 	c := kube.Start(t)
-	r := &release{shell: newShell(t, c), around: startSurroundings(t, "first-password")}
+	r := &liveRelease{shell: newShell(t, c), around: startSurroundings(t, "first-password")}
 	r.kubelet = &kubelet{T: t, api: c, program: filepath.Join(r.shell.path, "granary")}
 
 	r.shell.do(documented(t, "Install")[1])
@@ -89,7 +89,7 @@ func installRelease(t *testing.T) *release {
 }
 
 // storeSecret sets keys of a Secret, and keeps its others.
-func (r *release) storeSecret(name string, keys kube.Object) {
+func (r *liveRelease) storeSecret(name string, keys kube.Object) {
 	r.Helper()
 	check(r, r.api.Apply(r.Context(), kube.Object{
 		"apiVersion": "v1",
@@ -100,7 +100,7 @@ func (r *release) storeSecret(name string, keys kube.Object) {
 }
 
 // storeSecrets stores the current credentials of the surroundings.
-func (r *release) storeSecrets() {
+func (r *liveRelease) storeSecrets() {
 	password := r.around.currentPassword()
 	r.storeSecret("database", kube.Object{"uri": r.around.databaseURL(r.around.postgres)})
 	r.storeSecret("bucket", kube.Object{"access-key-id": password, "secret-access-key": password})
@@ -109,7 +109,7 @@ func (r *release) storeSecrets() {
 }
 
 // rotateSecrets changes the services first, so that the nodes have wrong credentials for a while.
-func (r *release) rotateSecrets() {
+func (r *liveRelease) rotateSecrets() {
 	r.around.changePassword("second-password")
 	r.storeSecrets()
 
@@ -128,7 +128,7 @@ func (r *release) rotateSecrets() {
 }
 
 // resolveServices points the Services of a release at the surroundings, and at the next pod.
-func (r *release) resolveServices(name string) {
+func (r *liveRelease) resolveServices(name string) {
 	r.services = map[string]string{
 		name + "-nodes:7946":  r.nextIP() + ":7946",
 		name + "-redis:6379":  r.around.redis.Addr(),
@@ -137,13 +137,13 @@ func (r *release) resolveServices(name string) {
 }
 
 // startNodes starts all nodes, with empty disks and new addresses.
-func (r *release) startNodes() {
+func (r *liveRelease) startNodes() {
 	r.resolveServices("granary")
 	r.nodes = []*process{r.run("granary-host-0"), r.run("granary-host-1"), r.run(r.gateway())}
 	r.server.Store("http://" + r.nodes[2].address("api"))
 }
 
-func (r *release) awaitNodes() {
+func (r *liveRelease) awaitNodes() {
 	r.Helper()
 	for _, p := range r.nodes {
 		r.awaitReady(p)
@@ -151,7 +151,7 @@ func (r *release) awaitNodes() {
 }
 
 // startCopy starts a host of a second release on a promoted base backup.
-func (r *release) startCopy() *process {
+func (r *liveRelease) startCopy() *process {
 	database, err := r.around.postgres.Standby(r.Context())
 	check(r, err)
 	r.Cleanup(func() { check(r, database.Stop()) })
@@ -165,15 +165,16 @@ func (r *release) startCopy() *process {
 }
 
 // command returns a command of the CLI, for the tenant's admin.
-func (r *release) command(ctx context.Context, args ...string) *exec.Cmd {
+func (r *liveRelease) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, r.program, append(args, "--token-file", "token")...)
 	cmd.Dir = r.shell.dir
 	cmd.Env = []string{"HOME=" + cmd.Dir, fmt.Sprint("GRANARY_SERVER=", r.server.Load())}
 	return cmd
 }
 
-// await repeats a command until it succeeds and prints want.
-func (r *release) await(want string, args ...string) {
+// await repeats a command until it succeeds and prints want. Interim vectors do not count, because they are
+// those of the built-in model.
+func (r *liveRelease) await(want string, args ...string) {
 	r.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) { // polling other processes
 		var notes strings.Builder
@@ -181,7 +182,7 @@ func (r *release) await(want string, args ...string) {
 		cmd.Stderr = &notes
 
 		out, err := cmd.Output()
-		if err == nil && strings.Contains(string(out), want) {
+		if err == nil && strings.Contains(string(out), want) && !strings.Contains(string(out), "interimCount") {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -190,7 +191,7 @@ func (r *release) await(want string, args ...string) {
 	}
 }
 
-func (r *release) awaitMetric(p *process, line string) {
+func (r *liveRelease) awaitMetric(p *process, line string) {
 	r.Helper()
 	kube.Await(r, p.pod+" reports "+line, func(ctx context.Context) bool {
 		return strings.Contains(download(ctx, "http://"+p.address("metrics")+"/metrics"), "\n"+line+"\n")
@@ -198,19 +199,19 @@ func (r *release) awaitMetric(p *process, line string) {
 }
 
 // awaitVector searches for a document with a word that it does not have, so that no keyword search can find it.
-func (r *release) awaitVector(name string) {
+func (r *liveRelease) awaitVector(name string) {
 	r.Helper()
 	r.await("The text of "+name, "search", "farm", "zebra", "--mode", "vector", "--filter", `name = "`+name+`.md"`, "--json")
 }
 
-func (r *release) addDocument(ctx context.Context, name string) error {
+func (r *liveRelease) addDocument(ctx context.Context, name string) error {
 	cmd := r.command(ctx, "doc", "add", "farm", "-", "--id", name, "--name", name+".md")
 	cmd.Stdin = strings.NewReader("The text of " + name + " is about oats.")
 	return cmd.Run()
 }
 
-// keepWriting adds a document every second. The function that it returns ends that, and lists the acknowledged ones.
-func (r *release) keepWriting() (stop func() []string) {
+// keepWriting adds a document every few seconds. The function that it returns ends that, and lists the acknowledged ones.
+func (r *liveRelease) keepWriting() (stop func() []string) {
 	ctx, cancel := context.WithCancel(r.Context())
 	var acknowledged []string
 	var writer sync.WaitGroup
@@ -221,7 +222,7 @@ func (r *release) keepWriting() (stop func() []string) {
 			if name := fmt.Sprint("note-", i); r.addDocument(ctx, name) == nil {
 				acknowledged = append(acknowledged, name)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(3 * time.Second)
 		}
 	})
 	return func() []string {
@@ -232,7 +233,7 @@ func (r *release) keepWriting() (stop func() []string) {
 }
 
 // expectService waits for new work that needs the database, the model, Qdrant, the LLM, Redis and the bucket.
-func (r *release) expectService() {
+func (r *liveRelease) expectService() {
 	r.Helper()
 	backups := r.around.backups.Load()
 

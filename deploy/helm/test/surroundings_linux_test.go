@@ -189,7 +189,7 @@ postgres: {enabled: false, existingSecret: database}
 bucket: {url: %q, name: granary, prefix: sources, existingSecret: bucket}
 privateCA: {secretName: company}
 config:
-  answers: {url: %q, model: small, api_key_file: /etc/granary/keys/llm-key}
+  answers: {provider: openai, url: %q, model: small, api_key_file: /etc/granary/keys/llm-key}
   backup: {directory: "s3://granary/backups", every: 5s}
   fetch: {allow_networks: [127.0.0.1/32]}
 `, s.hub.URL, s.bucket.URL, s.llm.URL)
