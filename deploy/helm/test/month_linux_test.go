@@ -104,7 +104,10 @@ func (r *liveRelease) storeSecrets() {
 	password := r.around.currentPassword()
 	r.storeSecret("database", kube.Object{"uri": r.around.databaseURL(r.around.postgres)})
 	r.storeSecret("bucket", kube.Object{"access-key-id": password, "secret-access-key": password})
-	r.storeSecret("granary-keys", kube.Object{"redis-password": password, "qdrant-api-key": password, "llm-key": password})
+	r.storeSecret(
+		"granary-keys",
+		kube.Object{"redis-password": password, "qdrant-api-key": password, "llm-key": password},
+	)
 	r.storeSecret("company", kube.Object{"ca.crt": r.around.privateCA()})
 }
 
@@ -201,7 +204,17 @@ func (r *liveRelease) awaitMetric(p *process, line string) {
 // awaitVector searches for a document with a word that it does not have, so that no keyword search can find it.
 func (r *liveRelease) awaitVector(name string) {
 	r.Helper()
-	r.await("The text of "+name, "search", "farm", "zebra", "--mode", "vector", "--filter", `name = "`+name+`.md"`, "--json")
+	r.await(
+		"The text of "+name,
+		"search",
+		"farm",
+		"zebra",
+		"--mode",
+		"vector",
+		"--filter",
+		`name = "`+name+`.md"`,
+		"--json",
+	)
 }
 
 func (r *liveRelease) addDocument(ctx context.Context, name string) error {
@@ -249,5 +262,9 @@ func (r *liveRelease) expectService() {
 		return r.command(ctx, "search", "farm", "oats", rand.Text()).Run() == nil && redis.DBSize(ctx).Val() > 0
 	})
 
-	kube.Await(r, "a scheduled backup is complete", func(context.Context) bool { return r.around.backups.Load() > backups })
+	kube.Await(
+		r,
+		"a scheduled backup is complete",
+		func(context.Context) bool { return r.around.backups.Load() > backups },
+	)
 }

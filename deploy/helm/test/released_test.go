@@ -26,7 +26,17 @@ var changedSinceRelease = regexp.MustCompile(
 func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "released.tar")
-	export := exec.CommandContext(t.Context(), "git", "-C", repository, "archive", "-o", archive, releasedCommit, "deploy")
+	export := exec.CommandContext(
+		t.Context(),
+		"git",
+		"-C",
+		repository,
+		"archive",
+		"-o",
+		archive,
+		releasedCommit,
+		"deploy",
+	)
 	if out, err := export.CombinedOutput(); err != nil {
 		t.Skipf("the checkout lacks the release: %s", out)
 	}

@@ -191,6 +191,6 @@ privateCA: {secretName: company}
 config:
   answers: {provider: openai, url: %q, model: small, api_key_file: /etc/granary/keys/llm-key}
   backup: {directory: "s3://granary/backups", every: 5s}
-  fetch: {allow_networks: [127.0.0.1/32]}
-`, s.hub.URL, s.bucket.URL, s.llm.URL)
+  fetch: {allow_addresses: [%q]}
+`, s.hub.URL, s.bucket.URL, s.llm.URL, s.website.Listener.Addr())
 }
