@@ -191,10 +191,14 @@ func (p *faultyPoints) AttemptPoints(
 	return out, err
 }
 
-func (p *faultyPoints) DeleteDocumentPoints(ctx context.Context, s storeapi.Scope, documents []string) error {
+func (p *faultyPoints) EraseDocumentPoints(ctx context.Context, s storeapi.Scope, documents []string) error {
 	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error {
-		return p.VectorStore.DeleteDocumentPoints(ctx, s, documents)
+		return p.VectorStore.EraseDocumentPoints(ctx, s, documents)
 	})
+}
+
+func (p *faultyPoints) EraseScopePoints(ctx context.Context, s storeapi.Scope) error {
+	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error { return p.VectorStore.EraseScopePoints(ctx, s) })
 }
 
 func (p *faultyPoints) DeleteScopePoints(ctx context.Context, s storeapi.Scope, but ...string) error {

@@ -51,7 +51,7 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		c.mustAdd("old", page("delta", 1))
 		c.waitFor("old", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
 		scope := storeapi.Scope{Tenant: tenant, UID: func() string { k, _ := c.describe(); return k.GetUid() }()}
-		if err := env.points.DeleteDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
+		if err := env.points.EraseDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
 			t.Fatal(err)
 		}
 		embedded := env.faults.count("passages")
@@ -189,7 +189,7 @@ func TestRepairDoesNotUndoErasure_I3(t *testing.T) {
 					c := env.createKB("notes")
 					c.mustAdd("doc", page("alpha", 3))
 					c.ready("doc")
-					if err := env.points.DeleteTenantPoints(t.Context(), tenant); err != nil {
+					if err := env.points.EraseTenantPoints(t.Context(), tenant); err != nil {
 						t.Fatal(err)
 					}
 

@@ -334,9 +334,9 @@ func (e *eraser) erasePoints(
 		}
 	}
 	if documents == nil {
-		return store.DeleteScopePoints(ctx, scope, "")
+		return store.EraseScopePoints(ctx, scope)
 	}
-	return store.DeleteDocumentPoints(ctx, scope, documents)
+	return store.EraseDocumentPoints(ctx, scope, documents)
 }
 
 // signReceipt returns the receipt of a finished erasure. document is empty for the whole knowledge base.

@@ -3,7 +3,6 @@ package retrieval
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -69,38 +68,5 @@ func (q *Query) awaitOverlay(ctx context.Context) error {
 		return q.source.overlay.Err
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// withPreviousVersions adds the overlay's previous versions to the results of an external vector store.
-// That store does not keep them, because they would crowd out current versions in every search.
-func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) search.ExternalVectorSearch {
-	v := q.source.overlay
-	if external == nil || v == nil || v.Revision == 0 || v.Documents == 0 {
-		return external
-	}
-	return func(ctx context.Context, ask search.ExternalRequest) (search.ExternalResponse, error) {
-		out, err := external(ctx, ask)
-		if err != nil {
-			return out, err
-		}
-		// Request the maximum, so that keyword hits get a cosine too.
-		own, err := q.source.restrict(v.Own, new(search.AccessCache)).Search(ctx, search.Query{
-			Mode:    search.ModeVector,
-			Vectors: ask.Vectors,
-			Filter:  q.filter,
-			TopN:    search.MaxTopN,
-		})
-		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool {
-			return v.Document(n.DocumentID) != nil
-		})
-		for _, h := range own.Hits {
-			out.Near = append(out.Near, search.ExternalMatch{
-				ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
-				Space:    h.Parts.Space,
-				Cosine:   float32(h.Parts.Cosine),
-			})
-		}
-		return out, err
 	}
 }

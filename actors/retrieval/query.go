@@ -167,7 +167,7 @@ func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) 
 		RescoringVector: rescoring,
 		Calibrated:      q.isCalibrated(),
 		Local:           q.reading.local,
-		External:        q.withPreviousVersions(q.externalVectorSearch()),
+		External:        q.externalVectorSearch(),
 
 		// The chunks that may be found.
 		Filter:    q.filter,
@@ -210,6 +210,7 @@ func (q *Query) retrieve(
 			return res, nil, searchError(err)
 		}
 		q.trace.stats.addScan(res.Plan)
+		q.status.vectorsTruncated = res.Plan.VectorsTruncated
 
 		if res.Hits, err = q.selectHits(ctx, res, boost); err != nil {
 			return res, nil, err

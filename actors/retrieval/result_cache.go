@@ -114,7 +114,7 @@ func (q *Query) cacheResult(
 	res search.Result,
 	withResponse bool,
 ) *ranking {
-	if key == nil || q.status.fallback != "" || q.status.rerankFailed || q.status.partial {
+	if key == nil || q.status.isDegraded() {
 		return nil
 	}
 	shown := res.Hits

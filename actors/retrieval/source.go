@@ -35,16 +35,10 @@ func (s *source) view() *search.View {
 		return v
 	}
 	if s.restrictedFrom != v {
-		s.restrictedFrom, s.restricted = v, s.restrict(v, s.index.masksFor(&s.access))
+		s.restrictedFrom = v
+		s.restricted = v.Restrict(s.index.masksFor(&s.access), s.access.indexReader(s.index, s.rules()))
 	}
 	return s.restricted
-}
-
-func (s *source) restrict(v *search.View, masks *search.AccessCache) *search.View {
-	if !s.access.Restricted {
-		return v
-	}
-	return v.Restrict(masks, s.access.indexReader(s.index, s.rules()))
 }
 
 // rules is [Index.rules] for the query's index. A previous version needs the document's current rule and the one that it had.

@@ -15,6 +15,13 @@ type status struct {
 	message      string // the response's message
 	rerankFailed bool
 	partial      bool // some texts could not be read
+
+	vectorsTruncated bool // see [search.Plan.VectorsTruncated]
+}
+
+// isDegraded reports whether the result must stay out of the caches.
+func (s *status) isDegraded() bool {
+	return s.fallback != "" || s.rerankFailed || s.partial || s.vectorsTruncated
 }
 
 // fallBackToKeywords switches to keyword search because a dependency is unavailable.
@@ -24,14 +31,22 @@ func (s *status) fallBackToKeywords(cause string) {
 
 // fallbackStatus returns the fallback method that the search used, if any, and the response message.
 func (s *status) fallbackStatus() (method, message string) {
-	if !s.rerankFailed {
-		return s.fallback, s.message
+	method, message = s.fallback, s.message
+	add := func(fallback, why string) {
+		method = cmp.Or(method, fallback)
+		if message != "" {
+			message += "; "
+		}
+		message += why
 	}
-	why := "the reranking service is unavailable; hits are not reranked"
-	if s.message != "" {
-		why = s.message + "; " + why
+
+	if s.vectorsTruncated {
+		add("partial_vector_search", "the vector search reached its limit, so hits may be missing; narrow the filter")
 	}
-	return cmp.Or(s.fallback, "fusion_order"), why
+	if s.rerankFailed {
+		add("fusion_order", "the reranking service is unavailable; hits are not reranked")
+	}
+	return method, message
 }
 
 // explainFailure returns the error of a failed search. If the keyword fallback failed, the message names

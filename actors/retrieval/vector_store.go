@@ -3,7 +3,6 @@ package retrieval
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -30,27 +29,30 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 			Model:    model,
 			Limit:    ask.Limit,
 			Attempts: ask.Attempts,
+			Points:   pointRefs(ask.Chunks),
 			Except:   ask.Except,
 			Matches:  ask.Matches,
+			Total:    ask.Total,
+			Score:    pointRefs(ask.Score),
 		}
 		for _, v := range ask.Vectors {
 			n.Vectors = append(n.Vectors, storeapi.SpaceVector{Space: uint8(v.Space), Vector: v.Vector})
 		}
-		for _, p := range ask.Score {
-			n.Score = append(n.Score, storeapi.PointRef{Document: p.DocumentID, Attempt: p.Attempt, Ordinal: p.Ordinal})
-		}
+
 		near, scored, err := store.NearestPoints(ctx, q.target.Scope, n)
 		if err != nil {
 			return out, err
 		}
-		out.Near, out.Scored = nearOf(near), nearOf(scored)
-		var bySpace [1 << 8]int
-		for _, p := range near {
-			bySpace[p.Space]++
-		}
-		out.More = ask.Limit > 0 && slices.Max(bySpace[:]) >= ask.Limit
-		return out, nil
+		return search.ExternalResponse{Near: nearOf(near), Scored: nearOf(scored)}, nil
 	}
+}
+
+func pointRefs(chunks []search.ChunkRef) []storeapi.PointRef {
+	refs := make([]storeapi.PointRef, len(chunks))
+	for i, c := range chunks {
+		refs[i] = storeapi.PointRef{Document: c.DocumentID, Attempt: c.Attempt, Ordinal: c.Ordinal}
+	}
+	return refs
 }
 
 func nearOf(points []storeapi.NearPoint) []search.ExternalMatch {

@@ -176,7 +176,7 @@ func (p *purger) eraseSelf(
 		return err
 	}
 	if p.cfg.Vectors != nil { // late writes of knowledge bases that are already erased
-		if err := p.cfg.Vectors.DeleteTenantPoints(ctx, p.ID().Tenant); err != nil {
+		if err := p.cfg.Vectors.EraseTenantPoints(ctx, p.ID().Tenant); err != nil {
 			return err
 		}
 	}

@@ -22,19 +22,20 @@ type ChunkRef struct {
 type ExternalRequest struct {
 	Vectors []pipeline.QueryVector
 	Limit   int // nearest chunks to return per space
-	// Attempts restricts the search to these attempts or, with Except, excludes them. Empty means
-	// no restriction.
+	// Attempts and Chunks restrict the search to these attempts and these chunks of others. With Except, the
+	// attempts are excluded instead, and Chunks is empty. If both are empty, there is no restriction.
 	Attempts []string
+	Chunks   []ChunkRef
 	Except   bool
-	Matches  int        // number of chunks in the attempts that are searched
+	Matches  int        // number of chunks that are searched
+	Total    int        // number of chunks in the index
 	Score    []ChunkRef // chunks whose cosine is needed regardless of their rank
 }
 
 // ExternalResponse is the response of the external vector store. It may include chunks that the index does
 // not have, which the search ignores.
 type ExternalResponse struct {
-	Near []ExternalMatch // the nearest chunks of each space
-	More bool            // the limit truncated the result
+	Near []ExternalMatch // the nearest chunks of each space, nearest first
 	// Scored holds the chunks that were to be scored, except those without a vector.
 	Scored []ExternalMatch
 }
@@ -56,80 +57,157 @@ func (e *ExternalSearchError) Error() string { return "external vector search: "
 func (e *ExternalSearchError) Unwrap() error { return e.Err }
 
 const (
-	// maxListedAttempts is how many attempts an external request may list. A filter that both
-	// matches and excludes more is applied to the response instead.
-	maxListedAttempts = 5000
-	// overfetchFactor multiplies the limit of the next request when too few of the returned chunks
-	// are allowed.
+	// overfetchFactor multiplies the limit of the next request when too few of the returned chunks are allowed.
 	overfetchFactor = 4
+	// overfetchMargin multiplies the number of other chunks that a response is expected to have.
+	overfetchMargin = 2
+	// maxUnrestrictedFactor is how many times the wanted chunks a search of all chunks requests, before it lists them.
+	maxUnrestrictedFactor = 16
+	// idsPerResult is how many listed ids cost the store about as much as one further result.
+	idsPerResult = 2
 )
+
+// externalSearch finds the nearest chunks of one set in the external store.
+type externalSearch struct {
+	*vectorSearch
+	among    []bitmap
+	wanted   int
+	unscored []ChunkRef // keyword candidates whose cosines go with the next request
+
+	near []neighbor // the allowed chunks of the last response, nearest first
+}
 
 // searchExternal requests the nearest allowed chunks, and the cosines of the keyword candidates.
 func (vs *vectorSearch) searchExternal(
 	ctx context.Context,
 	allowed []bitmap,
+	limit int,
 	words []scoredChunk,
 	narrowed bool,
 ) ([]neighbor, error) {
-	ask := ExternalRequest{Vectors: vs.query.Vectors, Limit: vs.query.Candidates, Matches: vs.view.Chunks()}
-	if narrowed {
-		var chunks int
-		ask.Attempts, ask.Except, chunks = vs.view.attempts(allowed)
-		if chunks == 0 {
-			ask.Limit = 0
-		}
-		if len(ask.Attempts) > 0 {
-			ask.Matches = chunks
-		}
-	}
+	s := externalSearch{vectorSearch: vs, among: allowed, wanted: limit}
 	for _, w := range words {
 		if _, known := vs.external[w.chunk]; !known {
-			ask.Score = append(ask.Score, vs.view.chunkRef(w.chunk))
+			s.unscored = append(s.unscored, vs.view.chunkRef(w.chunk))
 		}
-	}
-	if ask.Limit == 0 && len(ask.Score) == 0 {
-		return nil, nil
 	}
 
-	plan := vs.plan
+	isComplete, err := s.run(ctx, narrowed)
+	if err != nil {
+		return nil, err
+	}
+	if !isComplete {
+		vs.plan.VectorsTruncated = true
+	}
+
+	// The surplus is forgotten, because its size depends on hidden documents (INV17).
+	near := s.near[:min(len(s.near), limit)]
+	for _, n := range near {
+		vs.external[n.chunk] = n
+	}
+	return vs.addPreviousVersions(ctx, near, allowed, limit)
+}
+
+// run sets near. A long allow list is costly, so it first tries a shortcut: if the nearest chunks of a wider set
+// include enough allowed ones, the list would give the same result.
+func (s *externalSearch) run(ctx context.Context, narrowed bool) (isComplete bool, err error) {
+	if !narrowed && s.count > 0 {
+		// This fails only if the store has many points that the index lacks, such as those of replaced versions.
+		everything := ExternalRequest{Limit: s.wanted, Matches: s.view.Chunks()}
+		maxLimit := min(s.wanted*maxUnrestrictedFactor, MaxCandidates)
+		if isComplete, err = s.fetch(ctx, everything, maxLimit); isComplete || err != nil {
+			return isComplete, err
+		}
+	}
+
+	r := s.view.newRestriction(s.among)
+	if r.chunks == 0 {
+		return true, nil
+	}
+
+	if narrowed && r.allowListLength() > maxShortList {
+		wider, maxLimit := r.denyList(), min(r.allowListLength()/idsPerResult, MaxCandidates)
+		if wider.Limit = s.firstLimit(r.chunks, wider.Matches); wider.Limit <= maxLimit {
+			if isComplete, err = s.fetch(ctx, wider, maxLimit); isComplete || err != nil {
+				return isComplete, err
+			}
+		}
+	}
+
+	listed := r.allowList()
+	listed.Limit = min(s.firstLimit(r.chunks, listed.Matches), MaxCandidates)
+	return s.fetch(ctx, listed, MaxCandidates)
+}
+
+// firstLimit returns how many of the searched chunks probably include the wanted number of allowed ones.
+func (s *externalSearch) firstLimit(allowed, searched int) int {
+	return s.wanted + overfetchMargin*s.wanted*(searched-allowed)/allowed
+}
+
+// fetch repeats a request with a growing limit, until the response has the nearest allowed chunks.
+func (s *externalSearch) fetch(ctx context.Context, ask ExternalRequest, maxLimit int) (isComplete bool, err error) {
+	ask.Vectors, ask.Total = s.query.Vectors, s.view.Chunks()
 	for {
-		answer, err := vs.query.External(ctx, ask)
+		ask.Score, s.unscored = s.unscored, nil
+		answer, err := s.query.External(ctx, ask)
 		if err != nil {
 			if ctx.Err() != nil {
-				return nil, ctx.Err()
+				return false, ctx.Err()
 			}
-			return nil, &ExternalSearchError{err}
+			return false, &ExternalSearchError{err}
 		}
-		plan.ExternalRequests++
-		plan.Vectors += len(answer.Near) + len(answer.Scored)
-		vs.acceptExternal(answer.Scored, nil)
-		near := vs.acceptExternal(answer.Near, allowed)
-		if len(near) >= vs.query.Candidates || !answer.More || ask.Limit >= MaxCandidates {
-			return near[:min(len(near), vs.query.Candidates)], nil
+		s.plan.ExternalRequests++
+		s.plan.Vectors += len(answer.Near) + len(answer.Scored)
+		s.accept(answer)
+
+		cutoff, isTruncated := answer.cutoff(ask.Limit)
+		isComplete = !isTruncated || len(s.near) >= s.wanted && s.near[s.wanted-1].cosine >= cutoff
+		if isComplete || ask.Limit >= maxLimit {
+			return isComplete, nil
 		}
-		ask.Limit, ask.Score = min(ask.Limit*overfetchFactor, MaxCandidates), nil
+		ask.Limit = min(ask.Limit*overfetchFactor, maxLimit)
 	}
 }
 
-// acceptExternal records the cosines of the chunks that are in the index, and returns the allowed
-// ones, nearest first. It ignores chunks of any attempt but the committed one (INV8).
-func (vs *vectorSearch) acceptExternal(list []ExternalMatch, allowed []bitmap) []neighbor {
-	out := make([]neighbor, 0, len(list))
-	for _, n := range list {
-		at, chunk, ok := vs.view.find(n.ChunkRef)
-		if !ok {
-			continue
-		}
-		near := neighbor{chunk: chunk, cosine: n.Cosine, space: n.Space}
-		vs.external[chunk] = near
-		if allowed != nil && (allowed[at] == nil || allowed[at].has(chunk-vs.view.segs[at].base)) {
-			out = append(out, near)
+// cutoff returns the highest cosine that a chunk can have if the limit has kept it out of the response. The limit
+// applies to each space, so many allowed chunks of one space say nothing about another.
+func (r ExternalResponse) cutoff(limit int) (cosine float32, isTruncated bool) {
+	counts := make(map[pipeline.Space]int)
+	for _, n := range r.Near {
+		counts[n.Space]++
+		if counts[n.Space] == limit && (!isTruncated || n.Cosine > cosine) {
+			cosine, isTruncated = n.Cosine, true
 		}
 	}
-	slices.SortFunc(out, func(a, b neighbor) int {
-		return cmp.Or(cmp.Compare(b.cosine, a.cosine), vs.view.compareChunks(a.chunk, b.chunk))
+	return cosine, isTruncated
+}
+
+// accept reads a response. It ignores chunks of any attempt but the committed one (INV8).
+func (s *externalSearch) accept(answer ExternalResponse) {
+	for _, n := range answer.Scored {
+		if _, chunk, ok := s.view.find(n.ChunkRef); ok {
+			s.external[chunk] = neighbor{chunk: chunk, cosine: n.Cosine, space: n.Space}
+		}
+	}
+
+	s.near = s.near[:0]
+	for _, n := range answer.Near {
+		at, chunk, ok := s.view.find(n.ChunkRef)
+		if ok && (s.among[at] == nil || s.among[at].has(chunk-s.view.segs[at].base)) {
+			s.near = append(s.near, neighbor{chunk: chunk, cosine: n.Cosine, space: n.Space})
+		}
+	}
+	s.view.sortNeighbors(s.near)
+}
+
+// sortNeighbors puts the nearest first.
+func (v *View) sortNeighbors(near []neighbor) {
+	slices.SortFunc(near, func(a, b neighbor) int {
+		if a.cosine != b.cosine {
+			return cmp.Compare(b.cosine, a.cosine)
+		}
+		return v.compareChunks(a.chunk, b.chunk)
 	})
-	return out
 }
 
 // find returns the live chunk that p identifies, and its segment.
@@ -151,39 +229,4 @@ func (v *View) chunkRef(chunk uint32) ChunkRef {
 	c := candidate{chunk: chunk}
 	v.locate(&c)
 	return ChunkRef{DocumentID: c.doc.id, Attempt: c.doc.attempt, Ordinal: c.ordinal}
-}
-
-// attempts lists the attempts of the documents that have an allowed chunk. If these are too many,
-// it lists those of the live documents that have none, and sets except. If both lists are too
-// long, it lists nothing. chunks is the size of the documents that have an allowed chunk.
-func (v *View) attempts(allowed []bitmap) (names []string, except bool, chunks int) {
-	var with, without []string
-	for i := range v.segs {
-		s := &v.segs[i]
-		for d := range s.seg.docs {
-			from, to := s.seg.docStart[d], s.seg.docStart[d+1]
-			if from == to || s.deadDocs.has(uint32(d)) {
-				continue
-			}
-			next, ok := from, true
-			if allowed[i] != nil {
-				next, ok = allowed[i].next(from)
-			}
-			list := &without
-			if ok && next < to {
-				list = &with
-				chunks += int(to - from)
-			}
-			if len(*list) <= maxListedAttempts {
-				*list = append(*list, s.seg.docs[d].attempt)
-			}
-		}
-	}
-	switch {
-	case len(with) <= maxListedAttempts && len(without) > 0:
-		return with, false, chunks
-	case len(without) <= maxListedAttempts:
-		return without, true, chunks
-	}
-	return nil, false, chunks
 }

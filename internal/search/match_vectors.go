@@ -12,6 +12,7 @@ type vectorSearch struct {
 
 	scan     *scan               // nil: no vector search, or an external one
 	interim  *scan               // of the interim vectors; nil: there are none
+	previous *scan               // see [vectorSearch.addPreviousVersions]; nil: there are none
 	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
 }
 
@@ -27,7 +28,12 @@ func (vs *vectorSearch) searchVectors(ctx context.Context, words []scoredChunk) 
 	if vs.query.External != nil {
 		plan.Why = "vectors searched outside of the index, hits of committed versions kept"
 		vs.external = make(map[uint32]neighbor)
-		return vs.searchExternal(ctx, vs.allowed, words, vs.count < vs.chunks)
+		if s := vs.view.newScan(vs.query.Vectors, vs.allowed); s.allowed > 0 {
+			vs.previous = s
+		}
+
+		narrowed := vs.count < vs.chunks || vs.view.population() < vs.view.Chunks() // by a filter, or by permissions
+		return vs.searchExternal(ctx, vs.allowed, vs.query.Candidates, words, narrowed)
 	}
 
 	vs.scan = vs.view.newScan(vs.query.Vectors, vs.allowed)
@@ -48,7 +54,7 @@ func (vs *vectorSearch) searchAmong(
 ) ([]neighbor, error) {
 	switch {
 	case vs.external != nil:
-		return vs.searchExternal(ctx, chunks, words, true)
+		return vs.searchExternal(ctx, chunks, limit, words, true)
 	case vs.scan != nil:
 		return vs.view.newScan(vs.query.Vectors, chunks).run(ctx, limit, 1)
 	}
@@ -63,10 +69,39 @@ func (vs *vectorSearch) cosineOf(chunk uint32) (near neighbor, ok bool) {
 		near, ok = vs.external[chunk]
 	}
 
+	if !ok && vs.previous != nil {
+		near, ok = vs.previous.cosine(vs.view, chunk)
+	}
 	if !ok && vs.interim != nil {
 		return vs.interim.cosine(vs.view, chunk)
 	}
 	return near, ok
+}
+
+// addPreviousVersions merges the results of an external store with the nearest chunks whose vectors are in the view.
+// Those are the previous versions in a [View.Overlay], which would crowd out current ones if the store kept them.
+func (vs *vectorSearch) addPreviousVersions(
+	ctx context.Context,
+	near []neighbor,
+	allowed []bitmap,
+	limit int,
+) ([]neighbor, error) {
+	if vs.previous == nil {
+		return near, nil
+	}
+	more, err := vs.view.newScan(vs.query.Vectors, allowed).run(ctx, limit, min(limit, vs.query.TopN))
+	if err != nil {
+		return nil, err
+	}
+
+	// The store still has a version for some minutes after it was replaced.
+	near = slices.DeleteFunc(near, func(n neighbor) bool {
+		_, isPrevious := vs.previous.cosine(vs.view, n.chunk)
+		return isPrevious
+	})
+	near = append(near, more...)
+	vs.view.sortNeighbors(near)
+	return near[:min(len(near), limit)], nil
 }
 
 // addInterimNeighbors adds the nearest chunks that have interim vectors. They need a scan of their
@@ -97,7 +132,7 @@ func (vs *vectorSearch) missingVectorsReason() string {
 
 	noneInIndex := vs.scan != nil && len(vs.scan.sources) == 0
 	noneInStore := vs.external != nil && len(vs.external) == 0 && vs.count > 0
-	if vs.interim == nil && (noneInIndex || noneInStore) {
+	if vs.interim == nil && vs.previous == nil && (noneInIndex || noneInStore) {
 		return ReasonNoVectors
 	}
 	return ""

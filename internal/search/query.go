@@ -205,6 +205,7 @@ type Plan struct {
 	VectorCandidates     int
 	NoPhrase             bool // the query has phrases, and no chunk contains one
 	PhraseCheckTruncated bool // more chunks may contain a phrase than were read
+	VectorsTruncated     bool // the external vector search gave up, and may have missed near chunks
 	Pending              int  // keyword candidates that have no vector in a space of the query
 	RescoringModelChunks int  // candidates scored by the rescoring model
 

@@ -49,6 +49,14 @@ func (s *Store) setUpBreakers(set *breaker.Set) {
 // probeKey is the context key that marks a breaker's health probe.
 type probeKey struct{}
 
+// unguardedKey is the context key of [withoutBreaker].
+type unguardedKey struct{}
+
+// withoutBreaker marks a request whose outcome says nothing about the server's availability.
+func withoutBreaker(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unguardedKey{}, true)
+}
+
 // isOutage reports whether err means that the server is unusable, rather than that it rejected one request. A
 // rejected API key counts, because it fails every request.
 func isOutage(err error) bool {
@@ -68,6 +76,10 @@ func (g *guard) intercept(
 	invoke grpc.UnaryInvoker,
 	opts ...grpc.CallOption,
 ) error {
+	if ctx.Value(unguardedKey{}) != nil {
+		return invoke(ctx, method, req, reply, cc, opts...)
+	}
+
 	call := func(ctx context.Context) error {
 		err := invoke(ctx, method, req, reply, cc, opts...)
 		g.recordOutcome(ctx, err)

@@ -20,7 +20,9 @@
 //
 // Invariants:
 //
-//   - Every request filters by tenant and incarnation, except the deletion of a whole tenant (INV13).
+//   - Every request filters by tenant. All but the erasure of a tenant and the check of replicas also filter by
+//     incarnation (INV13).
+//   - An erasure succeeds only if all replicas have applied it, see erasure.go.
 //   - A write returns once it is searchable and synced to Qdrant's write-ahead log.
 //   - A search is exact wherever deletions or filters are likely to make the HNSW graph unreachable, see graph.go.
 package qdrant

@@ -26,6 +26,12 @@ const (
 	// vectors, and most of them belong to the tenants that it indexed first. A search that matches few times the
 	// threshold can therefore find none. With the default threshold, an exact search reads up to 60 MB.
 	exactScanFactor = 6
+	// minGraphShare is the share of a knowledge base's points below which a search is exact at any size. ACORN
+	// looks two links ahead, and finds too few matching points there if they are rarer.
+	minGraphShare = 0.02
+	// restrictedBreadth is hnsw_ef for a search with a list of ids, four times Qdrant's default. If the list leaves
+	// out the query's surroundings, the nearest points lie on all sides of that gap, and are hardly linked.
+	restrictedBreadth = 400
 	// rebuildingKey marks a collection, in its metadata, whose segments Qdrant is still rebuilding.
 	rebuildingKey = "granary_rebuilding_graph"
 )

@@ -91,11 +91,12 @@ func TestSearchesAreExactUntilACollectionHasAGlobalGraph_A9(t *testing.T) {
 func TestSearchesOfFewVectorsInMemoryAreExact_A9(t *testing.T) {
 	const thresholdVectors = qdranttest.DefaultThresholdKB << 10 / (2 * 4)
 	for name, c := range map[string]struct {
-		matches           int
+		matches, total    int
 		onDisk, wantExact bool
 	}{
 		"just above Qdrant's threshold": {matches: 2 * thresholdVectors, wantExact: true},
 		"far above it":                  {matches: 20 * thresholdVectors},
+		"a small share of many":         {matches: 20 * thresholdVectors, total: 2000 * thresholdVectors, wantExact: true},
 		"an unknown number":             {},
 		"vectors on disk":               {matches: 2 * thresholdVectors, onDisk: true},
 	} {
@@ -114,6 +115,7 @@ func TestSearchesOfFewVectorsInMemoryAreExact_A9(t *testing.T) {
 			Model:   "m",
 			Limit:   2,
 			Matches: c.matches,
+			Total:   c.total,
 			Vectors: []storeapi.SpaceVector{{Vector: []float32{1, 0}}},
 		})
 		if err != nil || len(near) != 2 {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	qd "github.com/qdrant/go-client/qdrant"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -117,25 +119,10 @@ const deleteBatch = 1000
 
 // DeletePoints implements [storeapi.VectorStore].
 func (s *Store) DeletePoints(ctx context.Context, sc storeapi.Scope, attempts []string) error {
-	return s.deleteByField(ctx, sc, fieldAttempt, encodeAttempts(attempts))
-}
-
-// DeleteDocumentPoints implements [storeapi.VectorStore].
-func (s *Store) DeleteDocumentPoints(ctx context.Context, sc storeapi.Scope, documents []string) error {
-	return s.deleteByField(ctx, sc, fieldDocument, documents)
-}
-
-func (s *Store) deleteByField(ctx context.Context, sc storeapi.Scope, field string, values []string) error {
-	if len(values) == 0 {
+	if len(attempts) == 0 {
 		return nil
 	}
-
-	return s.delete(ctx, func(current settings) (filters []*qd.Filter) {
-		for batch := range slices.Chunk(values, min(deleteBatch, current.maxConditionIDs)) {
-			filters = append(filters, scopeFilter(sc, qd.NewMatchKeywords(field, batch...)))
-		}
-		return filters
-	})
+	return s.delete(ctx, filtersByField(sc, fieldAttempt, encodeAttempts(attempts)))
 }
 
 // DeleteScopePoints implements [storeapi.VectorStore].
@@ -145,16 +132,20 @@ func (s *Store) DeleteScopePoints(ctx context.Context, sc storeapi.Scope, except
 	})
 }
 
-// DeleteTenantPoints implements [storeapi.VectorStore].
-func (s *Store) DeleteTenantPoints(ctx context.Context, tenant string) error {
-	return s.delete(ctx, singleFilter(&qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}}))
-}
-
 // deleteFilters returns the filters of a deletion, one for each request, within a collection's limits.
 type deleteFilters func(settings) []*qd.Filter
 
 func singleFilter(filter *qd.Filter) deleteFilters {
 	return func(settings) []*qd.Filter { return []*qd.Filter{filter} }
+}
+
+func filtersByField(sc storeapi.Scope, field string, values []string) deleteFilters {
+	return func(current settings) (filters []*qd.Filter) {
+		for batch := range slices.Chunk(values, min(deleteBatch, current.maxConditionIDs)) {
+			filters = append(filters, scopeFilter(sc, qd.NewMatchKeywords(field, batch...)))
+		}
+		return filters
+	}
 }
 
 // delete removes the matching points from all collections whose names satisfy the predicates. Qdrant only marks
@@ -165,30 +156,35 @@ func (s *Store) delete(ctx context.Context, filters deleteFilters, predicates ..
 		return err
 	}
 
-	return forEachConcurrently(names, func(name string) error {
-		err := s.withSettings(ctx, name, func(current settings) error {
-			for _, filter := range filters(current) {
-				if err := s.deleteMatching(ctx, name, filter); err != nil {
-					return err
-				}
+	return forEachConcurrently(names, func(name string) error { return s.deleteFrom(ctx, name, filters) })
+}
+
+func (s *Store) deleteFrom(ctx context.Context, name string, filters deleteFilters) error {
+	err := s.withSettings(ctx, name, func(current settings) error {
+		for _, filter := range filters(current) {
+			if err := s.deleteMatching(ctx, name, filter); err != nil {
+				return err
 			}
-			return nil
-		})
-		if isNotFound(err) {
-			return nil
 		}
-		return storeError(ctx, err)
+		return nil
 	})
+	if isNotFound(err) {
+		return nil
+	}
+	return storeError(ctx, err)
 }
 
 func (s *Store) deleteMatching(ctx context.Context, collection string, filter *qd.Filter) error {
 	ctx, cancel := withWriteTimeout(ctx)
 	defer cancel()
 
-	_, err := s.points.Delete(ctx, &qd.DeletePoints{
+	response, err := s.points.Delete(ctx, &qd.DeletePoints{
 		CollectionName: collection,
 		Wait:           qd.PtrOf(true),
 		Points:         qd.NewPointsSelectorFilter(filter),
 	})
+	if response.GetResult().GetStatus() == qd.UpdateStatus_WaitTimeout {
+		return status.Error(codes.DeadlineExceeded, "the deletion is queued, but not applied yet")
+	}
 	return err
 }

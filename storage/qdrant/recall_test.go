@@ -92,13 +92,17 @@ func (c *corpus) forTenant(name string) *corpus {
 }
 
 func (c *corpus) addDocuments(s *qdrant.Store, n int) {
+	c.addDocumentsOfLength(s, n, chunksPerDocument)
+}
+
+func (c *corpus) addDocumentsOfLength(s *qdrant.Store, n, chunks int) {
 	for range n {
 		a := attempt()
 		a.Scope, a.Document = c.scope, fmt.Sprint("d", len(c.documents))
 		d, center := document{attempt: a.ID}, c.noise(latentDims)
 
 		var points []storeapi.Point
-		for ordinal := range chunksPerDocument {
+		for ordinal := range chunks {
 			d.chunks = append(d.chunks, c.vectorNear(center))
 			points = append(points, storeapi.Point{Ordinal: ordinal, Vectors: d.chunks[ordinal:]})
 		}
@@ -133,14 +137,14 @@ func recallAt10(found []storeapi.NearPoint, query []float32, visible []document)
 	}
 	slices.SortFunc(all, func(a, b storeapi.NearPoint) int { return cmp.Compare(b.Cosine, a.Cosine) })
 
-	hits := 0
+	best, hits := all[:min(len(all), 10)], 0
 	for _, p := range found[:min(len(found), 10)] {
 		isSame := func(want storeapi.NearPoint) bool { return want.Attempt == p.Attempt && want.Ordinal == p.Ordinal }
-		if slices.ContainsFunc(all[:10], isSame) {
+		if slices.ContainsFunc(best, isSame) {
 			hits++
 		}
 	}
-	return float64(hits) / 10
+	return float64(hits) / float64(len(best))
 }
 
 // measure returns the mean recall and the number of empty results, with a share of the documents visible.

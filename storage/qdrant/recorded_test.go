@@ -152,10 +152,10 @@ func sendAllRequests(t *testing.T) (requests []sentRequest) {
 	must(t, s.DeletePoints(ctx, mine, []string{a.ID, id(9)}))
 	_, err = s.AttemptPoints(ctx, mine, "m")
 	must(t, err)
-	must(t, s.DeleteDocumentPoints(ctx, mine, []string{"b"}))
+	must(t, s.EraseDocumentPoints(ctx, mine, []string{"b"}))
 	_, err = s.AttemptPoints(ctx, mine, "m")
 	must(t, err)
-	must(t, s.DeleteTenantPoints(ctx, "other"))
+	must(t, s.EraseTenantPoints(ctx, "other"))
 	_, err = s.CountPoints(ctx, other, "m")
 	must(t, err)
 	return requests

@@ -1,11 +1,14 @@
 package qdrant
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	qd "github.com/qdrant/go-client/qdrant"
+	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -33,15 +36,19 @@ func (s *Store) NearestPoints(
 		return nil, nil, nil
 	}
 
-	callCtx, cancel := s.withReadTimeout(ctx)
-	defer cancel()
-
 	var mu sync.Mutex
 	err = forEachConcurrently(names, func(name string) error {
-		search := spaceSearch{points: s.points, collection: name, scope: sc, query: q, vector: byName[name]}
-		err := s.withSettings(callCtx, name, func(current settings) error {
+		search := spaceSearch{
+			points:     s.points,
+			timeout:    s.cfg.Timeout,
+			collection: name,
+			scope:      sc,
+			query:      q,
+			vector:     byName[name],
+		}
+		err := s.withSettings(ctx, name, func(current settings) error {
 			search.settings = current
-			return search.run(callCtx)
+			return search.run(ctx)
 		})
 		if isNotFound(err) {
 			return nil // the collection is created by the first write
@@ -62,6 +69,7 @@ func (s *Store) NearestPoints(
 // spaceSearch is the part of a search that goes to one collection.
 type spaceSearch struct {
 	points     qd.PointsClient
+	timeout    time.Duration // of one request
 	collection string
 	settings   settings
 	scope      storeapi.Scope
@@ -71,41 +79,75 @@ type spaceSearch struct {
 	near, scored []storeapi.NearPoint
 }
 
-// run sets near and scored.
+// run sets near and scored. It searches one subset at a time, so that a long list cannot occupy the server.
 func (s *spaceSearch) run(ctx context.Context) error {
-	exact := s.settings.allowExact && (!s.settings.graphComplete || s.isSmall())
-	nearestQueries := s.nearestQueries(exact)
-	ids, refs := pointIDs(s.scope, s.query.Score)
+	s.near, s.scored = nil, nil
+	unscored := s.query.Score
+	for _, part := range s.subsets() {
+		if err := s.searchSubset(ctx, part, unscored); err != nil {
+			return err
+		}
+		unscored = nil
+	}
+	return nil
+}
+
+// searchSubset merges the nearest points of a subset into near, and adds the cosines of some points to scored.
+func (s *spaceSearch) searchSubset(ctx context.Context, part subset, score []storeapi.PointRef) error {
+	exact := s.settings.allowExact && (!s.settings.graphComplete || part.exact)
+	nearestQueries := s.nearestQueries(part.filter, exact)
+	ids, refs := pointIDs(s.scope, score)
 
 	results, err := s.send(ctx, slices.Concat(nearestQueries, s.scoreQueries(ids)))
 	if err != nil {
 		return err
 	}
 	split := min(len(nearestQueries), len(results))
-	s.near = s.readNearest(results[:split])
-	s.scored = s.readScores(results[split:], refs)
+	near := s.readNearest(results[:split])
+	s.scored = append(s.scored, s.readScores(results[split:], refs)...)
 
 	// A short result has two possible causes. Either few points match, and then an exact search is cheap. Or
 	// the filter has made the graph unreachable, and then only an exact search finds the rest.
-	isShort := len(s.near) < s.query.Limit
+	isShort := len(near) < s.query.Limit
 	if isShort && !exact && s.settings.allowExact {
-		if results, err = s.send(ctx, s.nearestQueries(true)); err != nil {
+		if results, err = s.send(ctx, s.nearestQueries(part.filter, true)); err != nil {
 			return err
 		}
-		s.near = s.readNearest(results)
+		near = s.readNearest(results)
 	}
+
+	s.near = append(s.near, near...)
+	slices.SortStableFunc(s.near, func(a, b storeapi.NearPoint) int { return cmp.Compare(b.Cosine, a.Cosine) })
+	s.near = s.near[:min(len(s.near), s.query.Limit)]
 	return nil
 }
 
-// isSmall reports whether the search is known to cover few enough vectors to compare them all.
-func (s *spaceSearch) isSmall() bool {
-	size := s.query.Matches * len(s.vector.Vector) * bytesPerDimension
-	return size > 0 && size <= s.settings.maxExactBytes
+// send runs queries in as few requests as [maxRequestBytes] allows.
+func (s *spaceSearch) send(ctx context.Context, queries []*qd.QueryPoints) (results []*qd.BatchResult, err error) {
+	for len(queries) > 0 {
+		n := queriesInRequest(queries)
+		request := &qd.QueryBatchPoints{CollectionName: s.collection, QueryPoints: queries[:n]}
+		queries = queries[n:]
+
+		callCtx, cancel := context.WithTimeout(ctx, s.timeout)
+		response, err := s.points.QueryBatch(callCtx, request)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, response.GetResult()...)
+	}
+	return results, nil
 }
 
-func (s *spaceSearch) send(ctx context.Context, queries []*qd.QueryPoints) ([]*qd.BatchResult, error) {
-	response, err := s.points.QueryBatch(ctx, &qd.QueryBatchPoints{CollectionName: s.collection, QueryPoints: queries})
-	return response.GetResult(), err
+func queriesInRequest(queries []*qd.QueryPoints) int {
+	size := 0
+	for i, query := range queries {
+		if size += proto.Size(query); size > maxRequestBytes && i > 0 {
+			return i
+		}
+	}
+	return len(queries)
 }
 
 func (s *spaceSearch) newQuery(filter *qd.Filter, limit int, params *qd.SearchParams) *qd.QueryPoints {
@@ -119,7 +161,7 @@ func (s *spaceSearch) newQuery(filter *qd.Filter, limit int, params *qd.SearchPa
 }
 
 // nearestQueries builds the query for the nearest points, or one for each page if strict mode limits its size.
-func (s *spaceSearch) nearestQueries(exact bool) []*qd.QueryPoints {
+func (s *spaceSearch) nearestQueries(filter *qd.Filter, exact bool) []*qd.QueryPoints {
 	params := &qd.SearchParams{Quantization: &qd.QuantizationSearchParams{
 		Rescore:      qd.PtrOf(true),
 		Oversampling: qd.PtrOf(min(oversampling, s.settings.maxOversampling)),
@@ -131,9 +173,14 @@ func (s *spaceSearch) nearestQueries(exact bool) []*qd.QueryPoints {
 		// of a segment. Otherwise the remaining points have too few links between them. This also applies without
 		// a list of attempts, because a knowledge base with a quarter of a segment gets no links of its own.
 		params.Acorn = &qd.AcornSearchParams{Enable: qd.PtrOf(true)}
+
+		// A list that matches most points can still leave out all those near the query.
+		if len(s.query.Attempts)+len(s.query.Points) > 0 {
+			params.Acorn.MaxSelectivity = qd.PtrOf(1.0)
+			params.HnswEf = qd.PtrOf(uint64(min(restrictedBreadth, s.settings.maxBreadth)))
+		}
 	}
 
-	filter := s.nearestFilter()
 	var queries []*qd.QueryPoints
 	for offset := 0; offset < s.query.Limit; offset += s.settings.maxQueryLimit {
 		query := s.newQuery(filter, min(s.query.Limit-offset, s.settings.maxQueryLimit), params)
@@ -144,25 +191,6 @@ func (s *spaceSearch) nearestQueries(exact bool) []*qd.QueryPoints {
 		queries = append(queries, query)
 	}
 	return queries
-}
-
-// nearestFilter splits the list of attempts into as many conditions as strict mode requires.
-func (s *spaceSearch) nearestFilter() *qd.Filter {
-	var lists []*qd.Condition
-	for attempts := range slices.Chunk(encodeAttempts(s.query.Attempts), s.settings.maxConditionIDs) {
-		lists = append(lists, qd.NewMatchKeywords(fieldAttempt, attempts...))
-	}
-
-	filter := scopeFilter(s.scope)
-	switch {
-	case s.query.Except:
-		filter.MustNot = lists
-	case len(lists) > 1:
-		filter.Should = lists
-	default:
-		filter.Must = append(filter.Must, lists...)
-	}
-	return filter
 }
 
 // scoreQueries builds the queries for the cosines of the given points.

@@ -32,6 +32,8 @@ type settings struct {
 	allowExact      bool    // search_allow_exact
 	maxQueryLimit   int     // max_query_limit
 	maxConditionIDs int     // condition_max_size
+	maxConditions   int     // filter_max_conditions
+	maxBreadth      int     // search_max_hnsw_ef
 	maxUpsertPoints int     // upsert_max_batchsize
 	maxOversampling float64 // search_max_oversampling
 }
@@ -46,6 +48,8 @@ func newSettings(strict *qd.StrictModeConfig) settings {
 		allowExact:      strict.SearchAllowExact == nil || strict.GetSearchAllowExact(),
 		maxQueryLimit:   limitOrUnlimited(uint64(strict.GetMaxQueryLimit())),
 		maxConditionIDs: limitOrUnlimited(strict.GetConditionMaxSize()),
+		maxConditions:   limitOrUnlimited(strict.GetFilterMaxConditions()),
+		maxBreadth:      limitOrUnlimited(uint64(strict.GetSearchMaxHnswEf())),
 		maxUpsertPoints: limitOrUnlimited(strict.GetUpsertMaxBatchsize()),
 		maxOversampling: unlimited,
 	}

@@ -42,7 +42,7 @@ type Config struct {
 	Address string        // host:port of its gRPC interface
 	TLS     *tls.Config   // nil: without TLS
 	APIKey  func() string // is called for each request; nil or "": none
-	Timeout time.Duration // of a search; 0: DefaultTimeout
+	Timeout time.Duration // of each request of a search; 0: DefaultTimeout
 	// These settings apply to new collections.
 	Prefix       string // of collection names; "": DefaultPrefix
 	Quantization Quantization

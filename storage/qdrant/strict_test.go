@@ -24,6 +24,8 @@ func TestEveryOperationStaysWithinTheLimitsOfStrictMode_A9(t *testing.T) {
 		Enabled:               qd.PtrOf(true),
 		MaxQueryLimit:         qd.PtrOf(uint32(4)),
 		ConditionMaxSize:      qd.PtrOf(uint64(2)),
+		FilterMaxConditions:   qd.PtrOf(uint64(5)),
+		SearchMaxHnswEf:       qd.PtrOf(uint32(128)),
 		UpsertMaxBatchsize:    qd.PtrOf(uint64(3)),
 		SearchAllowExact:      qd.PtrOf(false),
 		SearchMaxOversampling: qd.PtrOf(float32(1.5)),
@@ -79,6 +81,16 @@ func TestEveryOperationStaysWithinTheLimitsOfStrictMode_A9(t *testing.T) {
 			}
 		}
 
+		// Each of these lists needs more conditions than a filter may have.
+		for _, query := range []storeapi.NearestQuery{{Attempts: ids[1:]}, {Points: refs[pointsEach:]}} {
+			query.Model, query.Limit = "m", len(refs)
+			query.Vectors = []storeapi.SpaceVector{{Vector: []float32{1, 0}}}
+			if near, _, err := s.NearestPoints(ctx, scope, query); err != nil || len(near) != len(refs)-pointsEach {
+				t.Errorf("with a long list: found %d points: %v", len(near), err)
+			}
+		}
+
+		must(t, s.EraseDocumentPoints(ctx, scope, []string{"unknown"}))
 		must(t, s.DeletePoints(ctx, scope, ids[2:]))
 		want := map[string]int{ids[0]: pointsEach, ids[1]: pointsEach}
 		if got, err := s.AttemptPoints(ctx, scope, "m"); err != nil || !maps.Equal(got, want) {

@@ -47,10 +47,11 @@ def to_payload(message):
 
 
 def to_search_params(message):
-    quantization = message.get("quantization", {})
+    quantization, acorn = message.get("quantization", {}), message.get("acorn", {})
     return edge.SearchParams(
         exact=message.get("exact", False),
-        acorn=edge.AcornSearchParams(enable=message.get("acorn", {}).get("enable", False)),
+        hnsw_ef=int(message["hnswEf"]) if "hnswEf" in message else None,
+        acorn=edge.AcornSearchParams(enable=acorn.get("enable", False), max_selectivity=acorn.get("maxSelectivity")),
         quantization=edge.QuantizationSearchParams(
             ignore=quantization.get("ignore", False),
             rescore=quantization.get("rescore"),

@@ -54,6 +54,9 @@ func (m strictMode) allowsQuery(q *qd.QueryPoints) bool {
 	if !isWithin(oversampling, m.SearchMaxOversampling) || !isWithin(uint32(q.GetLimit()), m.MaxQueryLimit) {
 		return false
 	}
+	if !isWithin(uint32(q.GetParams().GetHnswEf()), m.SearchMaxHnswEf) {
+		return false
+	}
 	return m.allowsExact(q.GetParams().GetExact()) && m.allowsFilter(q.GetFilter())
 }
 
@@ -62,7 +65,12 @@ func (m strictMode) allowsExact(exact bool) bool {
 }
 
 func (m strictMode) allowsFilter(f *qd.Filter) bool {
-	for _, c := range slices.Concat(f.GetMust(), f.GetShould(), f.GetMustNot()) {
+	conditions := slices.Concat(f.GetMust(), f.GetShould(), f.GetMustNot())
+	if !isWithin(uint64(len(conditions)), m.FilterMaxConditions) {
+		return false
+	}
+
+	for _, c := range conditions {
 		size := len(c.GetHasId().GetHasId()) + len(c.GetField().GetMatch().GetKeywords().GetStrings())
 		if !isWithin(uint64(size), m.ConditionMaxSize) {
 			return false

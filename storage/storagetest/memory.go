@@ -95,7 +95,8 @@ func (m *Memory) NearestPoints(
 			}) {
 				scored = append(scored, n)
 			}
-			if len(q.Attempts) == 0 || slices.Contains(q.Attempts, k.attempt) != q.Except {
+			isListed := slices.Contains(q.Attempts, k.attempt) || slices.Contains(q.Points, n.PointRef)
+			if len(q.Attempts)+len(q.Points) == 0 || isListed != q.Except {
 				found = append(found, n)
 			}
 		}
@@ -137,8 +138,8 @@ func (m *Memory) DeletePoints(_ context.Context, s storeapi.Scope, attempts []st
 	)
 }
 
-// DeleteDocumentPoints implements [storeapi.VectorStore].
-func (m *Memory) DeleteDocumentPoints(_ context.Context, s storeapi.Scope, documents []string) error {
+// EraseDocumentPoints implements [storeapi.VectorStore].
+func (m *Memory) EraseDocumentPoints(_ context.Context, s storeapi.Scope, documents []string) error {
 	return m.deleteIf(
 		func(k memoryKey, p memoryPoint) bool { return k.Scope == s && slices.Contains(documents, p.document) },
 	)
@@ -152,7 +153,12 @@ func (m *Memory) DeleteScopePoints(_ context.Context, s storeapi.Scope, but ...s
 // Outage implements [storeapi.VectorStore]. It never reports one.
 func (*Memory) Outage() storeapi.VectorOutage { return storeapi.VectorOutage{} }
 
-// DeleteTenantPoints implements [storeapi.VectorStore].
-func (m *Memory) DeleteTenantPoints(_ context.Context, tenant string) error {
+// EraseScopePoints implements [storeapi.VectorStore].
+func (m *Memory) EraseScopePoints(ctx context.Context, s storeapi.Scope) error {
+	return m.DeleteScopePoints(ctx, s)
+}
+
+// EraseTenantPoints implements [storeapi.VectorStore].
+func (m *Memory) EraseTenantPoints(_ context.Context, tenant string) error {
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Tenant == tenant })
 }

@@ -163,6 +163,14 @@ func attemptsChosen(t *testing.T, s *vectorSuite) {
 	})
 	s.wantNear(t, "only b", near, "b/0")
 	s.wantNear(t, "a is scored all the same", scored, "a/0")
+
+	d := s.attempt("d")
+	s.put(t, d, pointsAt([]float64{1}, []float64{15})...)
+	second := []storeapi.PointRef{{Document: "d", Attempt: d.ID, Ordinal: 1}}
+	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 10, Points: second})
+	s.wantNear(t, "only one point", near, "d/1")
+	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 2, Attempts: []string{b.ID, c.ID}, Points: second})
+	s.wantNear(t, "the nearest of b, c and one point", near, "b/0", "d/1")
 }
 
 func spacesApart(t *testing.T, s *vectorSuite) {
@@ -250,6 +258,7 @@ func scopesApart(t *testing.T, s *vectorSuite) {
 		s.wantPoints(t, theirs, 0)
 		s.put(t, theirs, pointsAt([]float64{0})...)
 		must(t, s.DeleteScopePoints(s.ctx, other))
+		must(t, s.EraseScopePoints(s.ctx, other))
 		s.wantPoints(t, theirs, 0)
 		s.wantPoints(t, mine, 1)
 	}
@@ -280,7 +289,7 @@ func deletedGone(t *testing.T, s *vectorSuite) {
 	later := s.attempt("c")
 	s.put(t, later, pointsAt([]float64{10})...)
 	s.put(t, a, pointsAt([]float64{10})...)
-	must(t, s.DeleteDocumentPoints(s.ctx, s.scope, []string{"c", "unknown"}))
+	must(t, s.EraseDocumentPoints(s.ctx, s.scope, []string{"c", "unknown"}))
 	s.wantPoints(t, later, 0)
 	if left, err := s.AttemptPoints(s.ctx, s.scope, s.model+"/2"); err != nil || len(left) != 0 {
 		t.Errorf("left of the document: %v, %v", left, err)
@@ -289,7 +298,7 @@ func deletedGone(t *testing.T, s *vectorSuite) {
 	must(t, s.DeleteScopePoints(s.ctx, s.scope))
 	s.wantPoints(t, a, 0)
 	s.wantPoints(t, other, 2)
-	must(t, s.DeleteTenantPoints(s.ctx, s.scope.Tenant))
+	must(t, s.EraseTenantPoints(s.ctx, s.scope.Tenant))
 	s.wantPoints(t, other, 0)
 }
 
@@ -306,9 +315,9 @@ func emptyStore(t *testing.T, s *vectorSuite) {
 	must(t, s.PutPoints(s.ctx, a, s.model, nil))
 	must(t, s.DeletePoints(s.ctx, s.scope, nil))
 	must(t, s.DeletePoints(s.ctx, s.scope, []string{a.ID}))
-	must(t, s.DeleteDocumentPoints(s.ctx, s.scope, []string{"a"}))
+	must(t, s.EraseDocumentPoints(s.ctx, s.scope, []string{"a"}))
 	must(t, s.DeleteScopePoints(s.ctx, s.scope, s.model))
-	must(t, s.DeleteTenantPoints(s.ctx, s.scope.Tenant))
+	must(t, s.EraseTenantPoints(s.ctx, s.scope.Tenant))
 }
 
 func firstWriters(t *testing.T, s *vectorSuite) {

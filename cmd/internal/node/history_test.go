@@ -9,13 +9,18 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestARevisionIsFoundSearchedAndRestored_N3(t *testing.T) {
 	t.Parallel()
-	s := nodetest.Start(t)
+	onBothVectorStores(t, testARevisionIsFoundSearchedAndRestored)
+}
+
+func testARevisionIsFoundSearchedAndRestored(t *testing.T, vectors func(*node.Config)) {
+	s := nodetest.Start(t, vectors)
 	s.CreateKB(t, "handbook")
 	checkRestoreRevision(t, s.Clients, "handbook")
 }

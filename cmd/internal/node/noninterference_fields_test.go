@@ -17,8 +17,12 @@ import (
 // the same history without them.
 func TestHiddenFieldsChangeNoAnswerOfAnyRoute_L7_INV17(t *testing.T) {
 	t.Parallel()
+	onBothVectorStores(t, testHiddenFieldsChangeNoAnswerOfAnyRoute)
+}
+
+func testHiddenFieldsChangeNoAnswerOfAnyRoute(t *testing.T, vectors func(*node.Config)) {
 	stalled := stalledServer(t)
-	m := newMatrix(t, func(c *node.Config) {
+	m := newMatrix(t, vectors, func(c *node.Config) {
 		c.Fetch.Ports = append(c.Fetch.Ports, stalled.Listener.Addr().(*net.TCPAddr).AddrPort().Port())
 	})
 

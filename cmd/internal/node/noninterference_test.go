@@ -38,10 +38,14 @@ var targets = []string{"doc1", "pending", "erased", "doc2"}
 // GRANARY_TEST_SEEDS sets the number of histories.
 func TestHiddenDocumentsChangeNoAnswerOfAnyRoute_M1_INV17(t *testing.T) {
 	t.Parallel()
+	onBothVectorStores(t, testHiddenDocumentsChangeNoAnswerOfAnyRoute)
+}
+
+func testHiddenDocumentsChangeNoAnswerOfAnyRoute(t *testing.T, vectors func(*node.Config)) {
 	hooks := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hooks.Close)
 	stalled := stalledServer(t)
-	m := newMatrix(t, func(c *node.Config) {
+	m := newMatrix(t, vectors, func(c *node.Config) {
 		for _, s := range []*httptest.Server{hooks, stalled} {
 			c.Fetch.Ports = append(c.Fetch.Ports, s.Listener.Addr().(*net.TCPAddr).AddrPort().Port())
 		}

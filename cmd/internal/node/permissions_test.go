@@ -14,13 +14,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func newPermissionEnv(t *testing.T) *tenantEnv {
-	env := &tenantEnv{matrix: *newMatrix(t), tenant: "acme"}
+func newPermissionEnv(t *testing.T, edit ...func(*node.Config)) *tenantEnv {
+	env := &tenantEnv{matrix: *newMatrix(t, edit...), tenant: "acme"}
 	env.admin = env.matrix.admin(env.tenant)
 	ok(
 		env.admin.KBs.CreateKnowledgeBase(
@@ -79,7 +80,11 @@ func (env *tenantEnv) setRule(id string, allow ...string) {
 
 func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 	t.Parallel()
-	env := newPermissionEnv(t)
+	onBothVectorStores(t, testChangedRulesApplyAtOnceAndToOldRevisions)
+}
+
+func testChangedRulesApplyAtOnceAndToOldRevisions(t *testing.T, vectors func(*node.Config)) {
+	env := newPermissionEnv(t, vectors)
 	ada := env.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}, Groups: []string{"ops"}})
 	env.setRule("shared", "group:ops")
 	env.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
@@ -125,7 +130,11 @@ func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 
 func TestNestedGroupsGiveRolesAndDocuments_M1(t *testing.T) {
 	t.Parallel()
-	env := newPermissionEnv(t)
+	onBothVectorStores(t, testNestedGroupsGiveRolesAndDocuments)
+}
+
+func testNestedGroupsGiveRolesAndDocuments(t *testing.T, vectors func(*node.Config)) {
+	env := newPermissionEnv(t, vectors)
 	env.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"group:staff"}))
 	ok(
 		env.admin.Groups.SetGroup(

@@ -207,10 +207,14 @@ func (env *shopEnv) checkRandom(n int) {
 // GRANARY_TEST_SEEDS sets the number of histories.
 func TestResultsPagesEqualABruteForceModel_L7_INV17(t *testing.T) {
 	t.Parallel()
+	onBothVectorStores(t, testResultsPagesEqualABruteForceModel)
+}
+
+func testResultsPagesEqualABruteForceModel(t *testing.T, vectors func(*node.Config)) {
 	seeds, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_SEEDS"))
 	for seed := range uint64(max(seeds, 1)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			env := newShop(t, seed)
+			env := newShop(t, seed, vectors)
 			env.change("north", 130) // more than the full ranking orders
 			env.change("south", 30)
 

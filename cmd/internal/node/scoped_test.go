@@ -201,7 +201,11 @@ func (env teamEnv) open(c *nodetest.Clients, id string, version int64) []string 
 
 func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 	t.Parallel()
-	env := newTeamEnv(t, withLLM(answertest.Start(t, "It is approved [1].")))
+	onBothVectorStores(t, testTheFilterOfAScopedTokenCanOnlyBeNarrowed)
+}
+
+func testTheFilterOfAScopedTokenCanOnlyBeNarrowed(t *testing.T, vectors func(*node.Config)) {
+	env := newTeamEnv(t, vectors, withLLM(answertest.Start(t, "It is approved [1].")))
 	red := env.token(&granaryv1.TokenScope{Filter: redOnly})
 	for range 3 { // the later rounds are answered from the cache
 		for c, want := range map[*nodetest.Clients]string{env.Clients: "blue red", red: "red", env.token(&granaryv1.TokenScope{Filter: "NOT " + redOnly}): "blue"} {

@@ -1,16 +1,23 @@
 package node_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	qd "github.com/qdrant/go-client/qdrant"
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -20,6 +27,19 @@ func withQdrant(addr string) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Embedding.Vectors, c.Qdrant.URL = "qdrant", "http://"+addr
 	}
+}
+
+// onBothVectorStores runs a test with embedded vectors and, in the long tier, with Qdrant.
+func onBothVectorStores(t *testing.T, test func(t *testing.T, vectors func(*node.Config))) {
+	t.Helper()
+	t.Run("embedded", func(t *testing.T) { test(t, func(*node.Config) {}) })
+	t.Run("qdrant", func(t *testing.T) {
+		testsize.Long(t)
+		test(t, func(c *node.Config) {
+			withQdrant(qdranttest.New(t, "").Addr())(c)
+			c.Qdrant.Timeout = 20 * time.Second // a busy machine must not cause a fallback
+		})
+	})
 }
 
 // farm has short and long documents, in a language that the model supports and in one that it does not.
@@ -217,4 +237,37 @@ func TestWrongSettingsOfQdrantAreNamed(t *testing.T) {
 			t.Errorf("%v, want something of %q", err, want)
 		}
 	}
+}
+
+func TestAReceiptWaitsForQdrantsReplicasAndIngestionDoesNot_A9_M4(t *testing.T) {
+	testsize.Long(t)
+	t.Parallel()
+	var refused atomic.Int32
+	server := qdranttest.New(t, "")
+	server.On(func(_ context.Context, _ string, request any) error {
+		if count, _ := request.(*qd.CountPoints); count.GetReadConsistency() != nil {
+			refused.Add(1)
+			return errors.New("too few active replicas")
+		}
+		return nil
+	})
+
+	s := nodetest.Start(t, withQdrant(server.Addr()))
+	createKB(t, s, "farm")
+	silo := s.AddText(t, "farm", "silo", farm["silo"]).GetName()
+	s.Settle(t, silo)
+	hasReceipt := func() bool {
+		request := &granaryv1.ListErasureReceiptsRequest{Document: silo}
+		return len(ok(s.Erasures.ListErasureReceipts(t.Context(), request))(t).GetReceipts()) > 0
+	}
+
+	ok(s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: silo}))(t)
+	await(func() bool { return refused.Load() > 1 && server.Points() == 0 })
+	s.Settle(t, s.AddText(t, "farm", "mill", farm["mill"]).GetName())
+	if hasReceipt() || server.Points() == 0 {
+		t.Errorf("while a replica is down: receipt %v, %d new points", hasReceipt(), server.Points())
+	}
+
+	server.On(nil)
+	await(hasReceipt)
 }

@@ -15,6 +15,7 @@
 package combinations
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -23,12 +24,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
+	"granary.dev/granary/storage/qdranttest"
 )
 
 var (
@@ -84,6 +88,20 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 			if _ = group.Wait(); finished.Load() >= 10 && *without == "" { // fewer may miss a route by chance
 				checkCoverage(t, &delivered)
 			}
+		})
+	}
+}
+
+func TestPermissionsAndErasureHoldWithQdrant_M4(t *testing.T) {
+	testsize.Long(t)
+	for seed := 1; seed <= cmp.Or(*seeds, testsize.Of(8, 1)); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			qdrant := qdranttest.New(t, "")
+			s := startServer(t, false, new(sync.Map), func(c *node.Config) {
+				c.Embedding.Vectors = "qdrant"
+				c.Qdrant.URL, c.Qdrant.Timeout = "http://"+qdrant.Addr(), 20*time.Second
+			})
+			runSequence(newTestEnv(t, s, seed, seed%4 == 0), 50)
 		})
 	}
 }

@@ -42,7 +42,7 @@ type server struct {
 	prompts strings.Builder // since takePrompts
 }
 
-func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
+func startServer(t *testing.T, postgres bool, delivered *sync.Map, edits ...func(*node.Config)) *server {
 	s := &server{postgres: postgres, share: webdav.NewMemFS(), delivered: delivered}
 	mux := http.NewServeMux()
 	mux.Handle("/dav/", &webdav.Handler{Prefix: "/dav", FileSystem: s.share, LockSystem: webdav.NewMemLS()})
@@ -76,6 +76,9 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
 			MaxImages:  2,
 		}
 		c.Backup = node.BackupConfig{Directory: t.TempDir(), Keep: 2, Incremental: true}
+		for _, edit := range edits {
+			edit(c)
+		}
 	}
 	store := ""
 	if postgres {

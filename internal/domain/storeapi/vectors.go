@@ -42,12 +42,15 @@ type NearestQuery struct {
 	Model   string
 	Vectors []SpaceVector // a point is compared with the vector of its space, if any
 	Limit   int           // maximum number of points per space
-	// Attempts restricts the search to these attempts or, with Except, excludes them. An empty
-	// list means no restriction.
+	// Attempts and Points restrict the search to these attempts and these points of others. They may have any
+	// length, and if both are empty, there is no restriction. With Except, the attempts are excluded instead:
+	// they are then a thousand at most, and Points is empty.
 	Attempts []string
+	Points   []PointRef
 	Except   bool
-	// Matches estimates how many points the search covers, or is 0. The store may compare a few points exactly.
-	Matches int
+	// Matches estimates how many points the search covers, and Total how many the scope has. Either may be 0. The
+	// store uses them to choose between an exact and an approximate search.
+	Matches, Total int
 	// Score lists points whose cosine is returned regardless of distance and of Attempts.
 	Score []PointRef
 }
@@ -73,12 +76,17 @@ type VectorStore interface {
 	AttemptPoints(ctx context.Context, s Scope, model string) (map[string]int, error)
 	// DeletePoints removes the points of these attempts, of every model.
 	DeletePoints(ctx context.Context, s Scope, attempts []string) error
-	// DeleteDocumentPoints removes the points of all attempts of these documents, of every model.
-	DeleteDocumentPoints(ctx context.Context, s Scope, documents []string) error
 	// DeleteScopePoints deletes all points of the scope except those of the given models.
 	DeleteScopePoints(ctx context.Context, s Scope, but ...string) error
-	// DeleteTenantPoints removes everything of a tenant.
-	DeleteTenantPoints(ctx context.Context, tenant string) error
+
+	// EraseDocumentPoints removes the points of all attempts of these documents, of every model. Unlike a
+	// deletion, an erasure fails unless every replica of the store has applied it.
+	EraseDocumentPoints(ctx context.Context, s Scope, documents []string) error
+	// EraseScopePoints erases all points of the scope.
+	EraseScopePoints(ctx context.Context, s Scope) error
+	// EraseTenantPoints erases all points of a tenant.
+	EraseTenantPoints(ctx context.Context, tenant string) error
+
 	// Outage returns the store's availability. It does no I/O.
 	Outage() VectorOutage
 }
