@@ -11,6 +11,7 @@
 //	lancedb    P11 CPU time of hybrid search over real documentation, compared with LanceDB
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
 //	documents  P15 to P17: import, start, search and erasure with many small documents, compared with LanceDB
+//	large      P23 start, search and erasure with millions of chunks in long, real documents
 //	bulk       P18 CPU time and embedding requests of reindex, restore and mass deletion, compared with the import
 //	workers    P21 ingestion of PDFs into one knowledge base, on one node and with workers
 //	shop       L7  CPU time of import, search as you type and results pages, compared with Meilisearch
@@ -76,6 +77,7 @@ func run(ctx context.Context, args []string) error {
 		"lancedb":     lanceMode,
 		"permissions": permissionsMode,
 		"documents":   documentsMode,
+		"large":       largeMode,
 		"bulk":        bulkMode,
 		"workers":     workersMode,
 		"shop":        shopMode,
