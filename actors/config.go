@@ -141,7 +141,7 @@ type Observers struct {
 	OnInitialLoad func(d time.Duration)
 	// OnSearch receives the statistics of each search. It must not block or retain them. It may be nil.
 	OnSearch   func(*retrieval.SearchStats)
-	OnLongLoad func() // called when such a load starts; may be nil
+	OnLongLoad func() // called before a large grain is loaded; may be nil
 	// OnConsumption receives the embedding and transcription that tenants are billed for. It may be nil.
 	OnConsumption storeapi.ConsumptionFunc
 }
@@ -149,9 +149,8 @@ type Observers struct {
 // Tuning holds the thresholds and clocks that tests replace. A node uses the defaults.
 type Tuning struct {
 	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
-	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
+	LargeIndex    int            // chunks from which an index is stored in shards; 0: 16,384
 	CompactFrom   int64          // bytes from which an index snapshot omits its vectors; 0: 256 KiB in a cluster, never on a single node
-	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
 	Now           func() time.Time
 	Jitter        func() float64 // [0, 1)

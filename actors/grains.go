@@ -45,16 +45,16 @@ func New(d Config) *Grains {
 	d.setDefaults()
 	g := &Grains{cfg: &d}
 	g.core = &grain.Config{
-		Node:        d.Node,
-		Store:       d.Store,
-		Counters:    d.Counters,
-		Asker:       d.Asker,
-		Owner:       d.Owner,
-		SingleNode:  d.Owner.IsSingleNode(),
-		Logger:      d.Logger,
-		Now:         d.Now,
-		Format:      d.Format,
-		LongJournal: d.LongJournal,
+		Node:       d.Node,
+		Store:      d.Store,
+		Counters:   d.Counters,
+		Asker:      d.Asker,
+		Owner:      d.Owner,
+		SingleNode: d.Owner.IsSingleNode(),
+		Logger:     d.Logger,
+		Now:        d.Now,
+		Format:     d.Format,
+		OnLongLoad: d.OnLongLoad,
 	}
 	g.waker, g.permits = grain.NewWaker(g.core), newPermitPool(g.core)
 	offered := &models.Set{
@@ -128,7 +128,6 @@ func New(d Config) *Grains {
 		Queues:      g.queues,
 		LargeIndex:  d.LargeIndex,
 		CompactFrom: d.CompactFrom,
-		OnLongLoad:  d.OnLongLoad,
 		Busy:        func() bool { return !d.Slots.Idle() || g.searcher.Busy() },
 	})
 	redactor := redaction.Redactor{Rewriter: d.Rewriter, Index: d.Store}

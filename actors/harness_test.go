@@ -67,8 +67,6 @@ type envOptions struct {
 	slots    int
 	children int
 
-	longJournal int64
-
 	waker           bool
 	tier            settings.Tier
 	metered         bool                          // calls and vector operations are rate limited
@@ -181,7 +179,7 @@ func (env *testEnv) start() {
 			Jitter:        func() float64 { return 0 },
 		},
 	}
-	deps.Indexes, deps.LargeIndex, deps.LongJournal = env.capIndexes(log), env.opts.largeIndex, env.opts.longJournal
+	deps.Indexes, deps.LargeIndex = env.capIndexes(log), env.opts.largeIndex
 	deps.CompactFrom, env.memory = env.opts.compactFrom, deps.Indexes
 	if format := env.opts.format; format != 0 {
 		deps.Format = func() int { return format }

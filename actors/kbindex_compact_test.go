@@ -13,7 +13,6 @@ func TestACompactSnapshotIsLoadedWithoutReadingChunks_O3(t *testing.T) {
 	}{
 		"one model":          {envOptions{}, 1},
 		"a rescoring model":  {envOptions{rescorer: true}, 1},
-		"read early":         {envOptions{longJournal: 1}, 1},
 		"vectors in a store": {envOptions{externalVectors: true}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

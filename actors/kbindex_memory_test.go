@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -63,6 +64,35 @@ func TestColdIndexIsEvictedAndReloadedFromItsSnapshot_N2(t *testing.T) {
 	})
 }
 
+func TestALargeIndexStaysLoadedUntilItsMemoryIsNeeded_N2(t *testing.T) {
+	t.Parallel()
+	opts := envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: 5 * time.Minute, idleTimeout: 20 * time.Minute}
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
+		large := env.createKB("large")
+		large.version("doc", page("alpha", 40))
+		env.createFilled("small", "beta")
+
+		time.Sleep(time.Hour)
+		loads := env.faults.count("LoadIndex")
+		large.wantWord("alpha", "doc@1")
+		if s := env.grains.Stats().Indexes; s.Indexes != 1 || env.faults.count("LoadIndex") > loads {
+			t.Errorf("after an idle hour: %+v", s)
+		}
+	})
+
+	opts.indexBytes = 1
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
+		env.createKB("large").version("doc", page("alpha", 40))
+		time.Sleep(time.Hour)
+		env.createFilled("small", "beta")
+
+		time.Sleep(time.Hour)
+		if s := env.grains.Stats().Indexes; s.Indexes != 0 || s.Evictions != 1 || !env.owner("large").Released {
+			t.Errorf("after another index needed the memory: %+v", s)
+		}
+	})
+}
+
 func TestIndexIsNotEvictedDuringASearch_N2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{indexBytes: 1}, func(t *testing.T, env *testEnv) {
@@ -113,9 +143,9 @@ func TestLargeIndexIsCheckpointed_N2(t *testing.T) {
 	}
 }
 
-func TestIngestionIsCheckpointedOnlyAfterFiveMinutes_O3(t *testing.T) {
+func TestASnapshotIsCheckpointedDuringIngestionOnlyAfterFiveMinutes_O3(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{largeIndex: 2}, func(t *testing.T, env *testEnv) {
+	withEnv(t, envOptions{largeIndex: 2, format: kb.FormatFourth}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
 		embedding := env.faults.hold("PutVectors", nil)
 		defer embedding.release()

@@ -11,7 +11,8 @@ import (
 )
 
 // preloadOptions make the end of an activation stand in for a hand-off: the next one continues the preload.
-var preloadOptions = envOptions{children: 4, slots: 8, largeIndex: 16, idleTimeout: time.Minute, indexBytes: 1 << 30}
+// Without a memory limit, even a large index is unloaded when it is idle.
+var preloadOptions = envOptions{children: 4, slots: 8, largeIndex: 16, idleTimeout: time.Minute}
 
 // preload preloads the knowledge base "notes", and reports whether anything was kept. end waits until it is released.
 func (env *testEnv) preload() (kept bool, end func()) {
@@ -128,7 +129,9 @@ func TestAPreloadOfAnotherIncarnationOrGenerationIsNotUsed_INV8(t *testing.T) {
 
 func TestAnUnusedPreloadIsFreed_A4(t *testing.T) {
 	t.Parallel()
-	withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
+	opts := preloadOptions
+	opts.indexBytes = 1 << 30
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
 		c := env.createNotes(10, 15)
 		if kept, end := env.preload(); kept {
 			end()
@@ -136,7 +139,8 @@ func TestAnUnusedPreloadIsFreed_A4(t *testing.T) {
 		}
 
 		c.queueNotes(env, 15, 40)()
-		env.awaitPassivation()
+		time.Sleep(20 * time.Second)
+		env.restart()
 		_, end := env.preload()
 		held := env.memory.Stats().Held
 		end()

@@ -12,26 +12,18 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
-	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/storagetest"
 )
 
-// shards returns the stored heads and pages of the index, by name. The head of a forward shard is given as its terms.
+// shards returns the stored heads and pages of the index, by name.
 func (env *testEnv) shards() map[string]string {
 	names, err := env.store.IndexShards(env.t.Context(), identity("notes"))
 	out := make(map[string]string)
 	for _, name := range names {
 		data, readErr := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name))
-		if err = errors.Join(err, readErr); !isPage(name) && data[0] != search.ShardHeadMark {
-			head, decodeErr := shard.DecodeHead(data)
-			if decodeErr != nil {
-				env.t.Fatal(name, decodeErr)
-			}
-			data = head.Terms
-		}
+		err = errors.Join(err, readErr)
 		out[name] = string(data)
 	}
 	if err != nil {
@@ -59,13 +51,7 @@ func (env *testEnv) shardsWith(word string) (n int) {
 
 func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	t.Parallel()
-	for _, format := range []int{kb.FormatFourth, kb.FormatFifth} {
-		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { testErasureFromShard(t, format) })
-	}
-}
-
-func testErasureFromShard(t *testing.T, format int) {
-	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40, format: format}, func(t *testing.T, env *testEnv) {
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
 		c.queueNotes(env, 10, 130)()
 		time.Sleep(20 * time.Second)
@@ -232,52 +218,88 @@ func TestErasingACancelledDocumentClearsTheStoredIndex_I3(t *testing.T) {
 	})
 }
 
-// forwardShards counts the shards that are in the form of format 4.
-func (env *testEnv) forwardShards() (n int) {
-	for _, name := range env.shardHeads() {
-		if head, err := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name)); err != nil {
-			env.t.Fatal(err)
-		} else if head[0] != search.ShardHeadMark {
-			n++
+func TestAFewLongDocumentsAreShardedAndSurviveAnErasure_N5_P17(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{largeIndex: 16}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.version("short", "a note on walruses")
+		if env.restart(); len(env.shards()) > 0 {
+			t.Fatal("a small index has shards")
 		}
-	}
-	return n
+
+		c.version("first", page("alpha", 40))
+		c.version("second", page("beta", 40))
+		time.Sleep(20 * time.Second)
+		c.do(c.remove("short"))
+		time.Sleep(time.Second)
+		env.crash()
+
+		reads := env.faults.count("Chunks")
+		c.wantWord("alpha", "first@1")
+		if env.faults.count("Chunks") > reads || len(env.shardHeads()) < 2 || env.shardsWith("walrus") > 0 {
+			t.Errorf("%d reads of rows, with the shards %v", env.faults.count("Chunks")-reads, env.shardHeads())
+		}
+	})
 }
 
-func TestForwardShardsAreWrittenUntilTheUpgradeEndsAndThenReplaced_N5_I3(t *testing.T) {
+func TestALargeSnapshotIsWrittenUntilTheUpgradeEndsAndThenReplaced_N5(t *testing.T) {
 	t.Parallel()
-	withEnv(
-		t,
-		envOptions{children: 4, slots: 8, largeIndex: 16, format: kb.FormatFourth},
-		func(t *testing.T, env *testEnv) {
-			c := env.createKB("notes")
-			c.queueNotes(env, 10, 58)()
-			time.Sleep(20 * time.Second)
-			if all := len(env.shardHeads()); all != 3 || env.forwardShards() != all {
-				t.Fatalf("the previous release can read %d of %d shards", env.forwardShards(), all)
-			}
+	opts := envOptions{children: 4, slots: 8, largeIndex: 16, format: kb.FormatFourth}
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 10, 58)()
+		time.Sleep(20 * time.Second)
 
-			env.opts.format = kb.FormatFifth
-			env.restart()
-			c.do(c.remove("note30"))
-			if time.Sleep(time.Second); env.forwardShards() != 3 || env.shardsWith("day30x") > 0 {
-				t.Error("the document is not erased from its forward shard")
-			}
+		env.opts.format = kb.FormatFifth
+		if env.restart(); len(env.shards()) > 0 {
+			t.Fatal("the previous release cannot read these shards")
+		}
 
-			reads := env.faults.count("VectorsByHash")
-			c.wantNotes(10, 58, 30)
-			time.Sleep(20 * time.Second)
-			if env.forwardShards() > 0 || env.shardsWith("day31x") != 1 {
-				t.Errorf("%d forward shards are left", env.forwardShards())
-			}
-			if n := env.faults.count("VectorsByHash") - reads; n > 0 {
-				t.Errorf("the load and the save read vectors %d times", n)
-			}
+		reads := env.faults.count("VectorsByHash")
+		c.wantNotes(10, 58)
+		time.Sleep(20 * time.Second)
+		if n := env.faults.count("VectorsByHash") - reads; n > 0 || env.shardsWith("day31x") != 1 {
+			t.Errorf("vectors were read %d times, and the shards are %v", n, env.shardHeads())
+		}
+	})
+}
 
-			env.crash()
-			c.wantNotes(10, 58, 30)
-		},
-	)
+func TestShardsOfFormatFourAreErasedAndRebuiltWithoutEmbedding_N5_I3(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
+		var fence storeapi.Fence
+		c := env.createKB("notes")
+		c.queueNotes(env, 10, 58)()
+		time.Sleep(20 * time.Second)
+		env.faults.on("Append", func(o op, do func() error) error {
+			if o.fence.Identity == identity("notes") {
+				fence = o.fence
+			}
+			return do()
+		})
+		c.setTeam("note10", "blue")
+
+		// Such a shard has the same names, and only the first byte of its head is read.
+		const mark = "\x01format four"
+		for _, name := range env.shardHeads() {
+			put := map[string][]byte{name: []byte(mark + env.shards()[name])}
+			c.do(env.store.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Put: put}))
+		}
+		env.crash()
+
+		c.do(c.remove("note30"))
+		if time.Sleep(time.Second); env.shardsWith("day30x") > 0 {
+			t.Error("the document is not erased")
+		}
+
+		embedded := env.faults.count("Passages")
+		c.wantNotes(10, 58, 30)
+		c.wantNearest("the note of day31x")
+		time.Sleep(20 * time.Second)
+		if env.shardsWith(mark) > 0 || env.shardsWith("day31x") != 1 || env.faults.count("Passages") > embedded {
+			t.Errorf("%d of the shards %v are old", env.shardsWith(mark), env.shardHeads())
+		}
+	})
 }
 
 // A shard has the descriptions of its documents, and is not rewritten when one changes.

@@ -40,9 +40,6 @@ func (c *Core) Active() bool { return c.phase == phaseActive }
 // Uncommitted returns the decisions that are not committed yet, oldest first.
 func (c *Core) Uncommitted() []*Write { return slices.Concat(c.inflight, c.queue) }
 
-// HasWaiting reports whether a matching call waits for the grain to become active.
-func (c *Core) HasWaiting(match func(Call) bool) bool { return slices.ContainsFunc(c.waiting, match) }
-
 // StateAt reads the state at a sequence number from the store. It is safe on any goroutine.
 func (c *Core) StateAt(ctx context.Context, seq int64) (State, error) {
 	m := &loadedMsg{acquired: acquired{head: seq}}

@@ -56,8 +56,8 @@ type Config struct {
 	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous
 	// release may share the store.
 	Format func() int
-	// LongJournal is the number of events from which a load sends [LongLoad]; 0 means 2,000.
-	LongJournal int64
+	// OnLongLoad is called before the state of a grain with a long journal is loaded. It may be nil.
+	OnLongLoad func()
 
 	SingleNode bool // caches Owner.Lone()
 

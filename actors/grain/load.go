@@ -1,7 +1,6 @@
 package grain
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +20,7 @@ type loadedMsg struct {
 	err      error
 }
 
-// LongLoad tells the cluster that this node owns the grain, and that loading its state may take a while.
-type LongLoad struct{}
-
-// longJournal is the default of [Config.LongJournal].
+// longJournal is the number of events from which a load calls [Config.OnLongLoad].
 const longJournal = 2000
 
 // load reads the grain's state in the background.
@@ -63,8 +59,8 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 	}
 	m.owned = true
 	if !c.continuePreload(ctx, m) {
-		if m.head >= cmp.Or(c.cfg.LongJournal, longJournal) {
-			c.Tell(&LongLoad{})
+		if m.head >= longJournal && c.cfg.OnLongLoad != nil {
+			c.cfg.OnLongLoad()
 		}
 		m.err = c.fold(ctx, m)
 	}

@@ -79,10 +79,6 @@ func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
 		g.ensureWork().runner.receiveDerived(m)
 	case *settingsMsg:
 		g.ensureWork().settings.receive(m)
-	case *grain.LongLoad:
-		if g.Loading() && !g.Draining() && g.HasWaiting(isSearch) {
-			g.ensureWork().index.ReadEarly()
-		}
 	case *kbindex.Message:
 		m.Deliver(ctx)
 	case *wakeMsg:

@@ -218,13 +218,18 @@ func (g *kbGrain) startDue(ctx actor.Context) {
 // isAtRest reports whether nothing in progress needs this activation.
 func (g *kbGrain) isAtRest() bool { return g.Idle() && (g.work == nil || g.work.idle()) }
 
-// trim saves the index of an idle knowledge base and drops its kbWork. The state stays in memory.
+// trim saves the index of an idle knowledge base and drops its kbWork. The state stays in memory, and so does
+// a large index.
 func (g *kbGrain) trim() {
 	if !g.isAtRest() || g.work == nil {
 		return
 	}
 	g.saveWork(func() {
-		if g.work != nil && g.isAtRest() && !g.work.index.Dirty() {
+		switch w := g.work; {
+		case w == nil || !g.isAtRest():
+		case w.index.StaysLoaded():
+			w.index.Trim()
+		case !w.index.Dirty():
 			g.dropWork()
 		}
 	})
@@ -251,7 +256,8 @@ func (g *kbGrain) Passivate() {
 		return
 	}
 	g.saveWork(func() {
-		if g.isAtRest() {
+		// The node asks again from time to time, so a grain leaves after its large index has been evicted.
+		if g.isAtRest() && (g.work == nil || !g.work.index.StaysLoaded()) {
 			g.Leave()
 		}
 	})

@@ -20,7 +20,6 @@ func (l *loader) run(ctx context.Context) error {
 	if l.engine == nil && !l.continuePreload(ctx) {
 		admission, err := l.cfg.Memory.Admit(ctx, l.demand())
 		if err != nil {
-			l.early.discard()
 			return err
 		}
 		defer admission.Release()
@@ -32,7 +31,6 @@ func (l *loader) run(ctx context.Context) error {
 
 	turn, err := l.cfg.Queues.Load.Take(ctx, l.id.Tenant)
 	if err != nil {
-		l.early.discard()
 		return err
 	}
 	defer func() { l.cfg.Queues.Usage.Add(l.id.Tenant, l.id.ID, turn.End()) }()

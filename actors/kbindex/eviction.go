@@ -15,6 +15,20 @@ const (
 	leavePoll    = 10 * time.Millisecond
 )
 
+// StaysLoaded reports whether the serving index is kept while it is idle, until the node needs its memory. A search
+// would otherwise wait seconds for its load.
+func (m *Manager) StaysLoaded() bool {
+	ix := m.serving
+	canBeEvicted := m.cfg.Memory != nil
+	return canBeEvicted && ix != nil && ix.ready && ix.engine.View().Chunks() >= m.cfg.largeIndex()
+}
+
+// Trim frees all indexes but the serving one.
+func (m *Manager) Trim() {
+	m.dropStandby()
+	m.dropAllOverlays()
+}
+
 // requestEviction asks the manager to free an index because the node needs its memory. It is safe on any
 // goroutine.
 func (m *Manager) requestEviction(engine *search.Index) {

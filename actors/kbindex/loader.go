@@ -25,7 +25,6 @@ type loader struct {
 	externalVectors bool                // the index holds interim vectors only
 	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
 	useSnapshot     bool                // start from the stored snapshot
-	early           *earlyRead          // nil: the snapshot is not being read yet
 	preload         *Preload            // nil: the index was not preloaded
 	earlier         *loader             // of the preload, while this load continues it
 	onEvict         func(*search.Index) // see [search.Options]
@@ -126,87 +125,4 @@ func (l *loader) addSegment(ctx context.Context, missing []*kb.Document) error {
 		b.Add, b.Append = nil, b.Add
 	}
 	return l.engine.Apply(b)
-}
-
-// earlyRead is a snapshot that is read while the grain still loads its state. For a large knowledge base the
-// state takes half as long to read as the index, so a cold search reads both in parallel. Whether the snapshot
-// is usable is decided as usual, once the state is known.
-type earlyRead struct {
-	cancel context.CancelFunc
-	done   chan struct{}
-
-	// Valid once done is closed.
-	engine *search.Index
-	header snapshotHeader
-}
-
-// ReadEarly starts reading the snapshot before the state is loaded. Call [Manager.Resume] after that load.
-func (m *Manager) ReadEarly() {
-	l := &loader{
-		cfg:         m.cfg,
-		model:       m.cfg.Models.Default,
-		id:          m.core.ID(),
-		chunks:      int64(m.cfg.largeIndex()), // the size is not known yet, but a larger index is stored in shards
-		useSnapshot: true,
-		onEvict:     m.requestEviction,
-	}
-	admission, ok := m.cfg.Memory.TryAdmit(l.demand())
-	if !ok {
-		return
-	}
-
-	ctx, cancel := context.WithCancel(m.ctx)
-	e := &earlyRead{cancel: cancel, done: make(chan struct{})}
-	m.early = e
-	go func() {
-		defer close(e.done)
-		defer admission.Release()
-		defer cancel()
-		if l.cfg.OnLongLoad != nil {
-			l.cfg.OnLongLoad()
-		}
-		// On an error the regular load reads the snapshot again and reports it.
-		e.engine, e.header, _ = l.loadSnapshot(ctx, func(snapshotHeader) bool { return true })
-	}()
-}
-
-// Resume continues an early read or a preload as a regular load. It discards the former if the knowledge base does
-// not exist.
-func (m *Manager) Resume() {
-	switch {
-	case m.preload != nil:
-		m.Load()
-	case m.early == nil:
-	case m.host.State().Exists() == nil:
-		m.Load()
-	default:
-		go m.takeEarly().discard()
-	}
-}
-
-// takeEarly hands over the early read, or nil if there is none.
-func (m *Manager) takeEarly() *earlyRead {
-	e := m.early
-	m.early = nil
-	return e
-}
-
-// await waits for the read. The index is nil if it failed.
-func (e *earlyRead) await(ctx context.Context) (*search.Index, snapshotHeader) {
-	defer context.AfterFunc(ctx, e.cancel)()
-	<-e.done
-	return e.engine, e.header
-}
-
-// discard frees what was read. e may be nil.
-func (e *earlyRead) discard() {
-	if e == nil {
-		return
-	}
-
-	e.cancel()
-	<-e.done
-	if e.engine != nil {
-		e.engine.Close()
-	}
 }

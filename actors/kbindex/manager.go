@@ -28,9 +28,8 @@ type Config struct {
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
 	Queues *sched.Queues
 
-	LargeIndex  int         // chunks from which an index is checkpointed while in use; 0: 16,384
+	LargeIndex  int         // chunks from which an index is stored in shards, and stays loaded; 0: 16,384
 	CompactFrom int64       // bytes from which a snapshot is stored compact, see compact.go; 0: never
-	OnLongLoad  func()      // called before a large index is loaded; may be nil
 	Busy        func() bool // reports that searches or ingestion need the node's CPUs
 }
 
@@ -68,7 +67,6 @@ type Manager struct {
 	closed       bool
 	lacksMemory  bool // the serving index was evicted or refused
 
-	early     *earlyRead       // non-nil only while the grain loads
 	preload   *Preload         // non-nil only from Adopt to Resume
 	serving   *index           // nil until the first search or ingestion
 	shadow    *generationIndex // nil: no generation is being prepared

@@ -124,6 +124,13 @@ func (m *Manager) Adopt(p *Preload) {
 	}
 }
 
+// Resume continues an adopted preload as a regular load.
+func (m *Manager) Resume() {
+	if m.preload != nil {
+		m.Load()
+	}
+}
+
 // continuePreload takes over the preloaded index, and reports whether it did.
 func (l *loader) continuePreload(ctx context.Context) bool {
 	p := l.preload

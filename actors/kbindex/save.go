@@ -192,6 +192,10 @@ func (m *Manager) scheduleCheckpoint() {
 		return
 	}
 	large, sharded := m.cfg.largeIndex(), m.usesShards(ix)
+	if sharded && !ix.shards.inUse {
+		// Its snapshot may be current, but the next erasure would delete all of it.
+		ix.changes = max(ix.changes, len(ix.loaded))
+	}
 	if sharded {
 		large = max(1, large/staleShare)
 	}

@@ -101,7 +101,7 @@ func (m *Manager) startLoad(wanted selection) {
 	l := m.newLoader(ix.model, wanted)
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
 	l.shards.inUse = ix.shards.inUse
-	l.useSnapshot, l.early = ix.engine == nil && m.host.State().UID() != "", m.takeEarly()
+	l.useSnapshot = ix.engine == nil && m.host.State().UID() != ""
 	l.preload, m.preload = m.preload, nil
 	go func() {
 		err := l.run(ctx)

@@ -1,8 +1,6 @@
 package kbindex
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -15,13 +13,13 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// The index of a knowledge base with many documents is stored in shards instead of one snapshot. A shard has documents
-// that were created one after another, so a save writes only what changed. [search.Shard] describes the format.
+// A large index is stored in shards instead of one snapshot. A shard has documents that were created
+// one after another, so a save writes only what changed. [search.Shard] describes the format.
 //
 // The store has a value for the head of a shard, and one for each page. The head is written last. Values that do not
 // make a complete shard are leftovers of an interrupted write or removal, or of re-encryption.
 const (
-	// staleShare is the inverse of the share of changed documents from which a shard is rewritten. Until then, a load
+	// staleShare is the inverse of the share of changed chunks from which a shard is rewritten. Until then, a load
 	// reads them from their rows.
 	staleShare = 16
 	// maxShardedChunks is the size above which a document is in no shard, because a shard is built in memory.
@@ -100,19 +98,7 @@ func (st shardStore) listForChange(ctx context.Context) ([]storedShard, error) {
 	return shards, st.remove(ctx, leftovers)
 }
 
-// read returns a value, which is valid until buffer is used again.
-func (st shardStore) read(ctx context.Context, name string, buffer *bytes.Buffer) ([]byte, error) {
-	r, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(name))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = r.Close() }() // read-only
-	buffer.Reset()
-	_, err = buffer.ReadFrom(r)
-	return buffer.Bytes(), err
-}
-
-// readHead returns a shard without its vectors, or errForward.
+// readHead returns a shard without its vectors.
 func (st shardStore) readHead(ctx context.Context, s storedShard) (*search.Shard, error) {
 	value, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(s.name()))
 	if err != nil {
@@ -120,15 +106,7 @@ func (st shardStore) readHead(ctx context.Context, s storedShard) (*search.Shard
 	}
 	defer func() { _ = value.Close() }() // read-only
 
-	r := bufio.NewReader(value)
-	mark, err := r.Peek(1)
-	if err != nil {
-		return nil, err
-	}
-	if mark[0] < search.ShardHeadMark {
-		return nil, errForward
-	}
-	return search.ReadShardHead(r)
+	return search.ReadShardHead(value)
 }
 
 // readPage adds the vectors of a page to a shard.
@@ -160,7 +138,7 @@ func (st shardStore) remove(ctx context.Context, names []string) error {
 	return nil
 }
 
-// largeIndex is the number of documents from which an index is sharded, and the usual number of chunks in a shard.
+// largeIndex is the number of chunks from which an index is sharded, and the usual number in a shard.
 func (c *Config) largeIndex() int { return cmp.Or(c.LargeIndex, checkpointChunks) }
 
 // shardOwner returns the [search.ShardLabel.Owner] of the loader's index: the incarnation and its vectors.
@@ -199,7 +177,18 @@ func (s *shardState) markDirty(created ...int64) {
 	}
 }
 
-// usesShards reports whether the next save of a ready index writes shards. Earlier releases would not erase them.
+// usesShards reports whether the next save of a ready index writes shards.
 func (m *Manager) usesShards(ix *index) bool {
-	return ix.shards.inUse || len(ix.loaded) >= m.cfg.largeIndex() && m.cfg.Allows(kb.FeatureIndexShards)
+	view := ix.engine.View()
+	switch {
+	case !m.cfg.Allows(kb.FeaturePostingShards), view.HasLegacyTerms():
+		return false // only a snapshot can be read by earlier releases, and can hold their terms
+	case ix.shards.inUse:
+		return true
+	case max(view.Chunks(), len(ix.loaded)) < m.cfg.largeIndex():
+		return false
+	}
+
+	// Shards are no use if each load would have to read most chunks from their rows.
+	return 2*view.ChunksOfDocumentsOver(maxShardedChunks) <= view.Chunks()
 }

@@ -2,7 +2,6 @@ package kbindex
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -51,9 +50,6 @@ func (m *Manager) EraseStored(
 // erase rewrites the head of a shard, and the pages that have some documents, in one commit.
 func (st shardStore) erase(ctx context.Context, s storedShard, docs []*kb.Document) error {
 	shard, err := st.readHead(ctx, s)
-	if errors.Is(err, errForward) {
-		return st.eraseForward(ctx, s, docs)
-	}
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package kbindex
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -31,10 +30,6 @@ type shardLoader struct {
 	*loader
 	store shardStore
 	docs  *kb.Cursor
-
-	// For forward shards.
-	reader search.ForwardReader
-	buffer bytes.Buffer
 }
 
 // shardRead is the result of reading one shard.
@@ -81,8 +76,7 @@ func (l *loader) readShards(ctx context.Context) error {
 	return nil
 }
 
-// read is safe for concurrent use. It returns storeapi.ErrNotFound for a shard of another incarnation or model, and
-// errForward for a forward shard.
+// read is safe for concurrent use. It returns storeapi.ErrNotFound for a shard of another incarnation or model.
 func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Shard, error) {
 	shard, err := s.store.readHead(ctx, stored)
 	if err != nil {
@@ -102,28 +96,24 @@ func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Sha
 
 // add adds a shard to the index. The documents of an unusable one are later read from their rows.
 func (s *shardLoader) add(ctx context.Context, r *shardRead) error {
-	var b search.Batch
-	err := r.err
-	if errors.Is(err, errForward) {
-		err = s.addForward(ctx, &b, r.stored)
-	} else if err == nil {
-		s.reconcile(r.stored, r.shard)
-		b.Shards = []*search.Shard{r.shard}
-	}
-
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, storeapi.ErrNotFound):
+	case errors.Is(r.err, storeapi.ErrNotFound):
 		return nil
-	case err != nil:
-		s.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", s.id.String(), "error", err)
+	case errors.Is(r.err, search.ErrVersion):
+		s.cfg.Logger.Info("index shard is of an earlier release; rebuilding it from chunks", "grain", s.id.String())
+		return nil
+	case r.err != nil:
+		s.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", s.id.String(), "error", r.err)
 		return nil
 	}
 
+	s.reconcile(r.stored, r.shard)
 	s.engine.Touch()
+
 	// Merges run only if memory is short. They make shards smaller, so the load must not outrun them.
-	return cmp.Or(s.engine.AwaitMerges(ctx), s.engine.Apply(b))
+	return cmp.Or(s.engine.AwaitMerges(ctx), s.engine.Apply(search.Batch{Shards: []*search.Shard{r.shard}}))
 }
 
 // reconcile drops the outdated documents of a shard, and records the others as present. Decoding a document costs as

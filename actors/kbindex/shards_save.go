@@ -27,7 +27,7 @@ type shardWriter struct {
 	stop   *atomic.Bool
 	stored []storedShard // in order
 
-	source *search.Index // that the shards are cut from; nil: forward shards are built from the chunk rows
+	source *search.Index // that the shards are cut from
 	chunks int           // in a shard, usually
 }
 
@@ -51,15 +51,10 @@ func (m *Manager) writeShards(s *saveJob) {
 		turn:   m.shardsTurn,
 		docs:   m.Documents(),
 		stop:   &s.interrupted,
-		chunks: m.cfg.largeIndex(),
+		source: ix.engine,
+		chunks: m.cfg.chunksPerShard(ix.engine.View()),
 	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
-
-	if view := ix.engine.View(); m.cfg.Allows(kb.FeaturePostingShards) && !view.HasLegacyTerms() {
-		w.source, w.chunks = ix.engine, m.cfg.chunksPerShard(view)
-	} else if view.UsesRescoringModel() {
-		w.rescored = view
-	}
 
 	before := ix.shards
 	ix.shards, s.changes = shardState{inUse: true}, ix.changes
@@ -111,7 +106,7 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 	for len(dirty) > 0 {
 		part, lacking := w.rangeAround(dirty[0])
 		n, _ := slices.BinarySearch(dirty, part.last+1)
-		if max(n, lacking)*staleShare < part.documents {
+		if stale := max(w.chunksOf(dirty[:n]), lacking); stale*staleShare < part.chunks {
 			left = append(left, dirty[:n]...)
 		} else if next, err := w.writeRange(ctx, part); err != nil {
 			written, _ := slices.BinarySearch(dirty, next)
@@ -120,6 +115,14 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 		dirty = dirty[n:]
 	}
 	return left, w.cfg.Store.SaveIndex(ctx, w.fence, nil) // a load would prefer a snapshot from before the shards
+}
+
+// chunksOf counts the chunks of some documents. One that is in no shard any more counts as one.
+func (w *shardWriter) chunksOf(created []int64) (chunks int) {
+	for _, seq := range created[:min(len(created), w.chunks)] { // more make any shard stale
+		chunks += max(1, shardedChunks(w.docs.At(seq)))
+	}
+	return chunks
 }
 
 // gaps returns the first document of each range that has no shard, for instance after a mass erasure or re-encryption.
@@ -138,7 +141,7 @@ func (w *shardWriter) gaps() (created []int64) {
 }
 
 // rangeAround returns the shard that a document belongs to. If there is none, it returns the gap between two shards,
-// together with the preceding one if that is small, and the number of documents in the gap.
+// together with the preceding one if that is small, and the number of chunks in the gap.
 func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int) {
 	at, _ := slices.BinarySearchFunc(w.stored, created, func(s storedShard, seq int64) int {
 		return cmp.Compare(s.last, seq)
@@ -153,9 +156,12 @@ func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int)
 	if at > 0 {
 		part.first = w.stored[at-1].last + 1
 	}
-	lacking = w.docs.Between(part.first, part.last).Len()
+
+	for d := range w.docs.Between(part.first, part.last).Scan {
+		lacking += shardedChunks(d)
+	}
 	if at > 0 && w.stored[at-1].chunks < w.chunks/2 {
-		part.first, part.documents = w.stored[at-1].first, w.stored[at-1].documents
+		part.first, part.chunks = w.stored[at-1].first, w.stored[at-1].chunks
 	}
 	return part, lacking
 }
@@ -181,7 +187,9 @@ func (w *shardWriter) writeRange(ctx context.Context, part storedShard) (next in
 		if chunks == 0 {
 			continue
 		}
-		if s.chunks*shards >= total {
+
+		// A long document starts a new shard, so that erasing a short one does not rewrite it.
+		if s.chunks*shards >= total || chunks >= usual && len(docs) > 0 {
 			if err := w.write(ctx, s, docs); err != nil {
 				return s.first, err
 			}
@@ -203,11 +211,7 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 	s.build = rand.Uint64()
 	defer w.cfg.Memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
 
-	writePages := w.writePages
-	if w.source == nil {
-		writePages = w.writeForwardPages
-	}
-	head, err := writePages(ctx, &s, docs)
+	head, err := w.writePages(ctx, &s, docs)
 	if err != nil {
 		return err
 	}

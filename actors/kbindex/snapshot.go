@@ -152,39 +152,25 @@ func (l *loader) matches(h snapshotHeader) bool {
 	return h.UID == l.scope.UID && (h.Model == "" || h.Model == vectorsLabel(l.model.Name(), l.externalVectors))
 }
 
-func (l *loader) readSnapshot(ctx context.Context) (err error) {
-	var idx *search.Index
-	var h snapshotHeader
-	if l.early != nil {
-		idx, h = l.early.await(ctx)
-	}
-	if idx == nil {
-		if idx, h, err = l.loadSnapshot(ctx, l.matches); err != nil {
-			return err
-		}
-	}
-	switch {
-	case !l.matches(h):
-		err = storeapi.ErrNotFound
-	case idx.View().Revision() > l.revision:
-		err = l.explainAhead(ctx)
-	}
+func (l *loader) readSnapshot(ctx context.Context) error {
+	idx, h, err := l.loadSnapshot(ctx)
 	if err != nil {
-		idx.Close()
 		return err
 	}
+	if idx.View().Revision() > l.revision {
+		idx.Close()
+		return l.explainAhead(ctx)
+	}
+
 	l.adopt(idx, h)
 	return nil
 }
 
-// loadSnapshot reads the stored index. It also returns storeapi.ErrNotFound if wanted rejects the header.
-func (l *loader) loadSnapshot(
-	ctx context.Context,
-	wanted func(snapshotHeader) bool,
-) (idx *search.Index, h snapshotHeader, err error) {
+// loadSnapshot reads the stored index. It also returns storeapi.ErrNotFound for that of another incarnation or model.
+func (l *loader) loadSnapshot(ctx context.Context) (idx *search.Index, h snapshotHeader, err error) {
 	err = withSnapshot(ctx, l.cfg.Store, l.id, func(header snapshotHeader, body io.Reader) (err error) {
 		switch h = header; {
-		case !wanted(h):
+		case !l.matches(h):
 			return storeapi.ErrNotFound
 		case h.Compact:
 			idx, err = l.loadCompact(ctx, body, h)

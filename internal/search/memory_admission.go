@@ -66,18 +66,6 @@ func (m *Memory) Admit(ctx context.Context, d Demand) (*Admission, error) {
 	return a, nil
 }
 
-// TryAdmit is like [Memory.Admit] for a load that is not worth a wait.
-func (m *Memory) TryAdmit(d Demand) (a *Admission, ok bool) {
-	if m == nil {
-		return nil, true
-	}
-
-	if a = m.newAdmission(d); !m.tryAdmit(a) {
-		return nil, false
-	}
-	return a, true
-}
-
 // Release ends the reservation. The index that was loaded counts with its real size. a may be nil.
 func (a *Admission) Release() {
 	if a == nil {

@@ -231,3 +231,16 @@ func (v *View) PostingBytes() (n int64) {
 	}
 	return n
 }
+
+// ChunksOfDocumentsOver counts the chunks of the live documents that have more than limit.
+func (v *View) ChunksOfDocumentsOver(limit int) (n int) {
+	for i := range v.segs {
+		s := &v.segs[i]
+		for doc := range uint32(len(s.seg.docs)) {
+			if chunks := int(s.seg.chunksOf(doc)); chunks > limit && !s.deadDocs.has(doc) {
+				n += chunks
+			}
+		}
+	}
+	return n
+}

@@ -24,7 +24,7 @@ func ReadShardHead(r io.Reader) (*Shard, error) {
 	if err := readShardBytes(r, mark[:]); err != nil {
 		return nil, err
 	}
-	if mark[0] != ShardHeadMark {
+	if mark[0] != shardHeadMark {
 		return nil, fmt.Errorf("%w: shard of form %d", ErrVersion, mark[0])
 	}
 

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/search/analysis"
 )
 
-// The head of a shard is [ShardHeadMark] and five sections, each after its length as a little-endian uint32:
+// The head of a shard is [shardHeadMark] and five sections, each after its length as a little-endian uint32:
 //
 //	numbers   varints for everything but the three sections that follow, in the order of [Shard.EncodeHead]
 //	texts     the strings that the numbers give the lengths of
@@ -21,8 +21,12 @@ import (
 //
 // The store compresses and authenticates its values, so there is no checksum.
 
-// ShardHeadMark is the first byte of a head. That of a forward shard is 1.
-const ShardHeadMark = 2
+const (
+	// shardHeadMark is the first byte of a head. In format 4 it was 1, and such shards are rebuilt.
+	shardHeadMark = 2
+	// shardAnalyzer is the stored number of analyzerCurrent. Shards with another are rebuilt too.
+	shardAnalyzer = 4
+)
 
 // headWriter collects the first two sections of a head.
 type headWriter struct{ numbers, texts []byte }
@@ -74,7 +78,7 @@ func (s *Shard) EncodeHead() []byte {
 		size += 4 + len(section)
 	}
 
-	out := append(make([]byte, 0, size), ShardHeadMark)
+	out := append(make([]byte, 0, size), shardHeadMark)
 	for _, section := range sections {
 		out = binary.LittleEndian.AppendUint32(out, uint32(len(section)))
 		out = append(out, section...)

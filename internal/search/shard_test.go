@@ -3,9 +3,11 @@ package search_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -244,4 +246,50 @@ func TestAShardStoresEnglishThatIsTooShortToDetect_N5(t *testing.T) {
 	if !slices.Equal(ids, []string{"b"}) {
 		t.Errorf("the shard has %v, want b", ids)
 	}
+}
+
+// variedDocument has a random selection of everything that a segment stores.
+func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
+	d := doc(fmt.Sprint("doc", n), int64(n))
+	d.Name = []string{d.ID, "Report 2024.pdf", ""}[r.IntN(3)]
+	d.Language = "de"
+	d.Created = time.Unix(int64(r.IntN(1e9)), 0)
+	d.Title = []string{"", d.Name, "Größe"}[r.IntN(3)]
+	d.MediaType = fmt.Sprint("text/", r.IntN(2))
+	d.Metadata = map[string]string{
+		"n": d.ID,
+	}
+	vector := func(dims int) []float32 { // some need the low plane
+		x := slices.Repeat([]float32{127}, dims)
+		x[1] = float32(r.IntN(200)) / float32(1+r.IntN(2)) / 2
+		return x
+	}
+	for i := range 1 + r.IntN(4) {
+		c := pipeline.Chunk{Ordinal: i, Page: r.IntN(2) * r.IntN(300), Headings: []string{"Übersicht"}[:r.IntN(2)]}
+		for range r.IntN(200) {
+			c.Text += fmt.Sprintf("wort%cx%d SLA ", 'a'+r.IntN(26), r.IntN(1+r.IntN(300)))
+		}
+		if r.IntN(4) == 0 {
+			c.Kind, c.Text = pipeline.BlockTable, strings.Repeat("Anna | Kiel\n", r.IntN(40))+"Bert | Ulm\n"
+		}
+		e := pipeline.Embedding{Space: pipeline.Space(r.IntN(2))}
+		for range r.IntN(3) {
+			e.Vectors = append(e.Vectors, vector(40))
+		}
+		d.Chunks = append(d.Chunks, c)
+		d.Embeddings = append(d.Embeddings, e)
+		d.RescoringVectors = append(d.RescoringVectors, vector(8))
+	}
+	return d
+}
+
+func snapshotOfSegment(t *testing.T, s *search.Segment) []byte {
+	x := search.New(search.Options{})
+	defer x.Close()
+	apply(t, x, search.Batch{Append: []*search.Segment{s}})
+	var out bytes.Buffer
+	if _, err := x.View().WriteTo(&out); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
 }

@@ -226,7 +226,7 @@ type MemoryConfig struct {
 	// Indexes caps all search indexes of the node, in bytes, at least 16 MiB. Default: a third
 	// of the server's memory.
 	Indexes int64 `yaml:"indexes"`
-	// TrimAfter is the idle time after which a knowledge base unloads its index. Default 5m.
+	// TrimAfter is the idle time after which a knowledge base unloads its index, unless that is large. Default 5m.
 	TrimAfter time.Duration `yaml:"trim_after"`
 	// PassivateAfter is the idle time after which it is unloaded entirely. Default 30m.
 	PassivateAfter time.Duration `yaml:"passivate_after"`
@@ -279,7 +279,7 @@ type Doubles struct {
 	Table         protocol.TableConfig // instead of the default partition table
 	OnServe       func(http.Handler)   // is given the gateway, for requests without a socket
 	WrapStore     func(Store) Store    // decorates the store, above encryption
-	LargeIndex    int                  // instead of the number of documents from which an index is stored in shards
+	LargeIndex    int                  // instead of the number of chunks from which an index is stored in shards
 	DocumentTable *kb.TableThresholds  // instead of the default thresholds
 }
 

@@ -4,12 +4,9 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
-	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -81,12 +78,6 @@ func (env *testEnv) scanLargeForms(b kbRef) (pages, shards int) {
 	env.check(nil, err)
 	for _, name := range names {
 		data, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
-		isHead := err == nil && !strings.Contains(name, ".")
-		if isHead && data[0] != search.ShardHeadMark { // the terms of a forward shard are compressed
-			head, err := shard.DecodeHead(data)
-			env.check(nil, err)
-			data = head.Terms
-		}
 		env.scan("a shard of the index", data, err)
 		if markerPattern.Match(data) {
 			shards++
