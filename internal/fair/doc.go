@@ -10,7 +10,7 @@
 // A [Budget] shares bytes instead of slots.
 //
 // The package imports only the standard library, so that the stores and the gateway can use it too. Its state is in
-// memory, it starts no goroutine and no timer, and its types are safe for concurrent use.
+// memory, only [Turn.Spread] starts goroutines, it has no timer, and its types are safe for concurrent use.
 //
 // Invariants:
 //   - A slot is never lost or duplicated, even if a wait is canceled while the slot is granted.

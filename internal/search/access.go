@@ -61,9 +61,7 @@ type mask struct {
 	languageChunks       map[string]int
 
 	mu    sync.Mutex
-	lists map[int]visibleList // by term; see [mask.visiblePostings]
-	bytes int                 // of lists
-	walks int                 // of the dictionary; see [segView.visibleTerms]
+	walks int // of the dictionary; see [segView.visibleTerms]
 	terms bitmap
 }
 
@@ -134,6 +132,7 @@ func (a *segmentAccess) maskFor(s *segView, r Reader) *mask {
 		delete(a.masks, key)
 	}
 	a.masks[r.Key] = m
+	s.seg.browse.maskBytes.Store(int64(len(a.masks) * 8 * (len(m.deadDocs) + len(m.deadChunks))))
 	return m
 }
 

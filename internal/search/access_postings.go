@@ -6,49 +6,24 @@ import (
 )
 
 const (
-	// minCachedPostings is the length from which filtering a posting list costs more than caching the result.
-	minCachedPostings = 64
-	// maxMaskListBytes bounds the filtered lists of one mask. Beyond it the cache starts over.
-	maxMaskListBytes = 256 << 10
-	visibleListBytes = 80 // overhead of a cache entry
-	// narrowShare: a mask that shows at most one chunk in this many scores filtered copies of the posting lists.
+	// narrowShare: a mask that shows at most one chunk in this many keeps a set of its visible terms.
 	narrowShare = 16
 	// walksBeforeTerms delays finding the visible terms, which scans the posting lists, until a reader has searched often.
 	walksBeforeTerms = 100
 )
 
-// visibleList is the part of a posting list that one reader may see.
-type visibleList struct {
-	count int
-	list  []byte // only for a narrow mask
-}
-
-// postingsOf returns the posting list to score for term i, and the number of chunks that contain the term. In a
-// restricted view the number covers only visible chunks.
-func (s *segView) postingsOf(i int) (l wordList, count int) {
-	l = wordList{list: s.seg.terms.list(i), term: i, whole: true}
-	if s.mask == nil {
-		return l, postingCount(l.list)
-	}
-	visible := s.mask.visiblePostings(s.seg, i)
-	if visible.list != nil {
-		l.list, l.whole, l.skips = visible.list, false, []skip{} // those of the whole list do not apply
-	}
-	return l, visible.count
-}
-
-// visiblePart is [segView.postingsOf] for a list that may be in no dictionary.
-func (s *segView) visiblePart(l wordList) (_ wordList, count int) {
+// countVisible returns the number of chunks in a list. In a restricted view it covers only the visible ones.
+func (s *segView) countVisible(l *wordList) (count int) {
 	switch {
-	case l.whole:
-		return s.postingsOf(l.term)
 	case s.mask == nil || s.dead == 0:
-		return l, postingCount(l.list)
+		return postingCount(l.list)
+	case l.index != nil:
+		return l.index.members.countExcept(s.deadChunks)
 	case l.members != nil:
 		for i, word := range l.members {
 			count += bits.OnesCount64(word &^ s.deadChunks[i])
 		}
-		return l, count
+		return count
 	}
 
 	for p := readPostings(l.list); p.next(); {
@@ -56,49 +31,15 @@ func (s *segView) visiblePart(l wordList) (_ wordList, count int) {
 			count++
 		}
 	}
-	return l, count
+	return count
 }
 
-func (m *mask) visiblePostings(seg *Segment, term int) visibleList {
-	switch n := postingCount(seg.terms.list(term)); {
-	case m.chunks == seg.Chunks():
-		return visibleList{count: n}
-	case n < minCachedPostings:
-		return m.filter(seg, term)
+// hiddenChunks returns the chunks that count in no statistic. It is nil unless the view is restricted.
+func (s *segView) hiddenChunks() bitmap {
+	if s.mask == nil {
+		return nil
 	}
-	m.mu.Lock()
-	out, known := m.lists[term]
-	m.mu.Unlock()
-	if known {
-		return out
-	}
-	out = m.filter(seg, term)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.bytes += len(out.list) + visibleListBytes
-	if m.lists == nil || m.bytes > maxMaskListBytes {
-		m.lists, m.bytes = make(map[int]visibleList), len(out.list)+visibleListBytes
-	}
-	m.lists[term] = out
-	return out
-}
-
-// filter reads a posting list and leaves out the hidden chunks.
-func (m *mask) filter(seg *Segment, term int) (out visibleList) {
-	narrow := m.chunks*narrowShare <= seg.Chunks()
-	body := postingWriter{last: -1}
-	for p := readPostings(seg.terms.list(term)); m.chunks > 0 && p.next(); {
-		hidden := m.deadChunks[p.chunk>>6] >> (p.chunk & 63) & 1
-		out.count += 1 - int(hidden)
-		if narrow && hidden == 0 {
-			body.add(uint32(p.chunk), p.freq)
-		}
-	}
-	if narrow {
-		out.list = beginPostings(nil, out.count).out
-		out.list = append(out.list, body.out...)
-	}
-	return out
+	return s.deadChunks
 }
 
 // visibleTerms returns the terms that occur in visible chunks, or nil if they are not known. For a reader
@@ -144,30 +85,4 @@ func (s *segView) chunksInLanguage(language string) int {
 		return s.mask.languageChunks[language]
 	}
 	return s.seg.languageChunks[language]
-}
-
-// countInLanguage is [Segment.countInLanguage] for the chunks that the view shows.
-func (s *segView) countInLanguage(term, language string) float64 {
-	if s.mask == nil {
-		return s.seg.countInLanguage(term, language)
-	}
-	at, ok := s.seg.terms.find(term)
-	inLanguage := s.mask.languageChunks[language]
-	if inLanguage == 0 || !ok {
-		return 0
-	}
-	l, count := s.postingsOf(at)
-	if count == 0 || inLanguage == s.mask.chunks {
-		return float64(count)
-	}
-	read, found, chunks := 0, 0, s.seg.chunksIn(language)
-	for p := readPostings(l.list); read < sampledPostings && p.next(); {
-		if !s.deadChunks.has(uint32(p.chunk)) {
-			read++
-			if chunks.has(uint32(p.chunk)) {
-				found++
-			}
-		}
-	}
-	return float64(found) * float64(count) / float64(read)
 }

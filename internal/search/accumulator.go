@@ -2,7 +2,6 @@ package search
 
 import (
 	"math"
-	"math/bits"
 
 	"granary.dev/granary/internal/search/simd"
 )
@@ -15,9 +14,9 @@ const blockChunks = simd.BM25Block
 type accumulator struct {
 	view   *View
 	scores []float32
-	maxima []uint32      // float bits, which are ordered like the scores; see [accumulator.segment]
-	near   []scoredChunk // buffer for [accumulator.collect]
-	found  []candidate   // buffer for the candidates of a search
+	maxima []uint32        // float bits, which are ordered like the scores; see [accumulator.segment]
+	near   [][]scoredChunk // by segment, buffers for [segmentScores.collect]
+	found  []candidate     // buffer for the candidates of a search
 }
 
 // acquireAccumulator returns a pooled accumulator for the view.
@@ -27,6 +26,7 @@ func (v *View) acquireAccumulator() *accumulator {
 		a = new(accumulator)
 	}
 	a.view, a.scores, a.maxima = v, resize(a.scores, v.chunks), resize(a.maxima, v.chunks/blockChunks+len(v.segs))
+	a.near = resize(a.near, len(v.segs))
 	return a
 }
 
@@ -73,27 +73,6 @@ func (a *accumulator) add(seg int, from, to uint32, score float32) {
 	}
 }
 
-// collect returns the allowed chunks that have a score of at least least. They are valid until the next call.
-func (a *accumulator) collect(allowed []bitmap, least float32) []scoredChunk {
-	near, floor := a.near[:0], math.Float32bits(max(least, math.SmallestNonzeroFloat32))
-	for seg := range a.view.segs {
-		scores, maxima := a.segment(seg)
-		for block, highest := range maxima {
-			if highest < floor {
-				continue
-			}
-			first := block * blockChunks
-			found := atLeast(scores[first:min(len(scores), first+blockChunks)], floor, allowed[seg].word(block))
-			for ; found != 0; found &= found - 1 {
-				c := first + bits.TrailingZeros64(found)
-				near = append(near, scoredChunk{score: scores[c], chunk: a.view.segs[seg].base + uint32(c)})
-			}
-		}
-	}
-	a.near = near
-	return near
-}
-
 // atLeast returns the bits of mask whose scores reach floor. It does not branch on a score.
 func atLeast(scores []float32, floor uint32, mask uint64) (found uint64) {
 	if mask == 0 {
@@ -103,36 +82,6 @@ func atLeast(scores []float32, floor uint32, mask uint64) (found uint64) {
 		found = found<<1 | uint64((floor-1-math.Float32bits(scores[i]))>>31)
 	}
 	return found & mask
-}
-
-// top returns the allowed chunks with the limit highest scores and some below them, and the lowest of
-// those limit scores. That floor is 0 if fewer chunks have a score.
-func (a *accumulator) top(allowed []bitmap, limit int) (near []scoredChunk, floor float32) {
-	blocks := a.histogram(allowed)
-	for n := limit; ; n *= 4 { // one round, unless a filter excludes the best chunks of the best blocks
-		least := blocks.threshold(n)
-		if near = a.collect(allowed, least); len(near) < limit && least > 0 {
-			continue
-		}
-		top := newScoreHeap(limit, least)
-		for i := range near {
-			top.offer(near[i].score)
-		}
-		return near, top.floor()
-	}
-}
-
-// histogram counts the maxima of the blocks that have an allowed chunk.
-func (a *accumulator) histogram(allowed []bitmap) (h scoreHistogram) {
-	for seg := range a.view.segs {
-		_, maxima := a.segment(seg)
-		for block, highest := range maxima {
-			if allowed[seg].word(block) != 0 {
-				h[bucketOf(highest)]++
-			}
-		}
-	}
-	return h
 }
 
 // scoreHistogram counts scores in 16 buckets for each power of two from 1/256 to 256.

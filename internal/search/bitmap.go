@@ -21,16 +21,17 @@ func (b bitmap) set(i uint32) { b[i>>6] |= 1 << (i & 63) }
 
 // setRange adds [from, to).
 func (b bitmap) setRange(from, to uint32) {
-	for from < to && from&63 != 0 {
-		b.set(from)
-		from++
+	for i := from >> 6; i<<6 < to; i++ {
+		b[i] |= rangeInWord(i, from, to)
 	}
-	for ; from+64 <= to; from += 64 {
-		b[from>>6] = ^uint64(0)
-	}
-	for ; from < to; from++ {
-		b.set(from)
-	}
+}
+
+// rangeInWord returns the bits that [from, to) has in word i of a bitmap.
+func rangeInWord(i, from, to uint32) uint64 {
+	const all = ^uint64(0)
+
+	first := i << 6
+	return all << (max(from, first) - first) &^ (all << (max(to, first) - first))
 }
 
 func (b bitmap) count() int {

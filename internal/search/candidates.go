@@ -127,7 +127,7 @@ func (col *collector) merge() []candidate {
 	plan := col.plan
 	plan.KeywordCandidates = len(words)
 	plan.VectorCandidates = len(near)
-	plan.Postings = col.keywords.words.postings
+	plan.Postings = col.keywords.words.postingsRead()
 
 	pooled := &col.keywords.words.sums.found
 	found := slices.Grow(*pooled, len(words)+len(near))

@@ -19,14 +19,14 @@ type browseIndex struct {
 	profiles     profileIndex
 	layout       derived[documentLayout]
 
-	languages     derived[*chunkLanguages]
-	languageLists boundedCache[wordList] // see [Segment.postingsIn]
-	typing        typingIndex
+	languages derived[*chunkLanguages]
+	maskBytes atomic.Int64 // of the readers' masks that are cached
+	typing    typingIndex
 }
 
 func (b *browseIndex) bytes() int64 {
 	n := b.columns.Bytes() + b.profiles.bytes.Load() + b.layout.bytes.Load()
-	n += b.languages.bytes.Load() + b.languageLists.size() + b.typing.bytes()
+	n += b.languages.bytes.Load() + b.maskBytes.Load() + b.typing.bytes()
 	for i := range b.dictionaries {
 		n += b.dictionaries[i].bytes.Load()
 	}

@@ -32,7 +32,7 @@ type alternative struct {
 	phrase string
 	chunks [][]occurrence // by segment; nil: look up words
 
-	only func(s *Segment, chunk uint32) bool // selects the chunks that may match; nil: all
+	isEnglishPlural bool // or singular: it has one word, see [Segment.matchWithoutEnglishStems]
 }
 
 // expansion is the result of query expansion. Later stages do not modify it.
@@ -189,9 +189,12 @@ func (e *expander) addAlternatives(t *wordTerm, alternatives []alternative) {
 		if !e.view.restricted {
 			key = e.mergeKey(t, alternatives[:i+1])
 		}
-		for seg := range e.view.segs {
-			if l := t.listOf(a, key, seg, &e.view.segs[seg]); l.list != nil {
-				l.seg, l.share = seg, a.share
+
+		lists := make([]wordList, len(e.view.segs))
+		e.spread(len(lists), func(seg int) { lists[seg] = t.listOf(a, key, seg, &e.view.segs[seg]) })
+		for seg, l := range lists {
+			if l.list != nil {
+				l.seg, l.share, l.isDisjoint = seg, a.share, true
 				t.lists, t.df = append(t.lists, l), t.df+postingCount(l.list)
 			}
 		}
@@ -215,25 +218,25 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 	}
 
 	var found []occurrence
-	if a.chunks != nil {
+	switch {
+	case a.chunks != nil:
 		found = slices.Clone(a.chunks[seg])
-	} else {
+	case a.isEnglishPlural:
+		found = s.withoutHidden(s.seg.matchWithoutEnglishStems(a.words[0]))
+	default:
 		found = s.withoutHidden(s.seg.match(a.words))
-	}
-	if a.only != nil {
-		found = slices.DeleteFunc(found, func(o occurrence) bool { return !a.only(s.seg, o.chunk) })
 	}
 
 	long := len(found) >= minCachedPostings
 	for i := range t.lists {
 		if l := &t.lists[i]; l.seg == seg {
-			found = l.removeFrom(found, d)
+			found = l.removeFrom(found)
 		}
 	}
 
 	l := encodeList(found)
 	if long && key != "" {
-		d.cache.merged.put(key, l, l.bytes(), len(d.postings)/mergedListsShare)
+		d.cache.merged.put(key, l, len(key)+l.bytes(), len(d.postings)/mergedListsShare)
 	}
 	return l
 }

@@ -134,7 +134,7 @@ func (c *compoundIndex) bucket(text string) uint64 {
 // candidates returns terms that may contain text, in order and perhaps repeated. They are in the buckets of its
 // first and last four bytes: comparing those costs less than reading the scattered terms of one.
 func (c *compoundIndex) candidates(text string) (terms []uint32) {
-	if len(text) < 4 {
+	if len(text) < 4 || len(c.terms) == 0 {
 		return nil
 	}
 	first, last := c.bucket(text), c.bucket(text[len(text)-4:])
@@ -213,7 +213,7 @@ func withoutEnding(word string) string {
 // compoundTerms returns the index terms of the compounds with a query word. Stemming many takes longer than the
 // search, so a view keeps them for the searches that see all of it.
 func (e *expander) compoundTerms(t *wordTerm) (terms forms) {
-	const minCached, maxBytes = 8, 1 << 19
+	const minCached, maxBytes = 8, 1 << 24
 	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(e.view.population())
 	if !t.Stem || t.Derived != 0 || frequent || utf8.RuneCountInString(t.Word) < minPartLetters {
 		return nil
@@ -238,36 +238,35 @@ func (e *expander) compoundTerms(t *wordTerm) (terms forms) {
 
 	if whole && len(terms) >= minCached {
 		terms = compactForms(terms)
-		e.view.compounds.put(key, slices.Clone(terms), 32*len(terms), min(maxBytes, 32*e.view.chunks))
+		e.view.compounds.put(key, slices.Clone(terms), 32*len(terms), min(maxBytes, 8*e.view.chunks))
 	}
 	return terms
 }
 
 // compoundsWith returns the words of visible documents that have a query word as a part.
-func (e *expander) compoundsWith(t *wordTerm) (found []string) {
-	word, base := "", ""
-	for i := range e.view.segs {
-		s := e.view.segs[i].seg
-		c, limit := s.compounds(), len(found)+maxCompounds
-		if len(c.terms) == 0 {
-			continue
-		}
-		if word == "" {
-			word = analysis.StripAccents(t.Word)
-			base = withoutEnding(word)
-		}
-		terms := c.candidates(base)
-		for j, term := range terms {
-			if j > 0 && term == terms[j-1] || len(found) == limit {
+func (e *expander) compoundsWith(t *wordTerm) []string {
+	if !slices.ContainsFunc(e.view.segs, func(s segView) bool { return len(s.seg.compounds().terms) > 0 }) {
+		return nil
+	}
+	word := analysis.StripAccents(t.Word)
+	base := withoutEnding(word)
+
+	found := e.wordsOfSegments(func(seg int) (found []string) {
+		s := e.view.segs[seg].seg
+		terms := s.compounds().candidates(base)
+		for j := 0; j < len(terms) && len(found) < maxCompounds; j++ {
+			if j > 0 && terms[j] == terms[j-1] {
 				continue
 			}
-			compound := string(s.terms.term(int(term))[1:])
+
+			compound := string(s.terms.term(int(terms[j]))[1:])
 			if hasPart(analysis.StripAccents(compound), word, base) &&
-				e.mayBeCompounded(i, s.terms.list(int(term))) {
+				e.mayBeCompounded(seg, s.terms.list(int(terms[j]))) {
 				found = append(found, compound)
 			}
 		}
-	}
+		return found
+	})
 	slices.Sort(found)
 	return slices.Compact(found)
 }

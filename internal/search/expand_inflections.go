@@ -26,7 +26,7 @@ func (e *expander) pluralAlternatives(t *wordTerm) []alternative {
 	if len(terms) == 0 {
 		return nil
 	}
-	return []alternative{{words: []forms{terms}, share: inflectionShare, only: (*Segment).mayLackEnglishStems}}
+	return []alternative{{words: []forms{terms}, share: inflectionShare, isEnglishPlural: true}}
 }
 
 // hasDoubtfulLanguages reports whether [Segment.mayLackEnglishStems] may be true of any chunk.
@@ -34,6 +34,23 @@ func (v *View) hasDoubtfulLanguages() bool {
 	return slices.ContainsFunc(v.segs, func(s segView) bool {
 		return s.seg.records > 0 || s.seg.languageChunks[""] > 0
 	})
+}
+
+// matchWithoutEnglishStems returns those chunks with any of some forms that may lack English stems.
+func (s *Segment) matchWithoutEnglishStems(word forms) []occurrence {
+	if s.records > 0 {
+		return slices.DeleteFunc(s.union(word), func(o occurrence) bool { return !s.mayLackEnglishStems(o.chunk) })
+	}
+
+	// Few long documents have no language, so most postings need not be read.
+	var inUnknown forms
+	for _, f := range word {
+		if f.AppliesTo(analysis.UnknownLanguage) {
+			f.Languages = analysis.UnknownLanguage
+			inUnknown = append(inUnknown, f)
+		}
+	}
+	return s.union(inUnknown)
 }
 
 // mayLackEnglishStems reports whether a chunk may be in English although it was not stemmed as such. A short text

@@ -17,7 +17,8 @@ func (e *expander) addPrefixMatches(t *wordTerm) {
 	own, key := e.assumedForms(t.Forms), e.mergeKey(t, nil)
 	for seg := range e.view.segs {
 		s := &e.view.segs[seg]
-		if l, count := s.visiblePart(s.seg.prefixPostings(t.Word, own, key)); count > 0 {
+		l := s.seg.prefixPostings(t.Word, own, key)
+		if count := s.countVisible(&l); count > 0 {
 			l.seg, l.share = seg, share
 			t.lists = append(t.lists, l)
 			t.df += count

@@ -32,8 +32,8 @@ func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
 	scores := func(text, condition string) map[string]float64 {
 		f, _ := filter.Parse(condition)
 		res, err := v.Search(t.Context(), Query{Text: text, Mode: ModeKeyword, Filter: f, TopN: 100})
-		if err != nil || len(res.Hits) == 0 || len(s.terms.cache.merged.values) == 0 {
-			t.Fatalf("%d hits, %d cached lists, error %v", len(res.Hits), len(s.terms.cache.merged.values), err)
+		if err != nil || len(res.Hits) == 0 || len(s.terms.cache.merged.entries) == 0 {
+			t.Fatalf("%d hits, %d cached lists, error %v", len(res.Hits), len(s.terms.cache.merged.entries), err)
 		}
 		out := make(map[string]float64)
 		for _, h := range res.Hits {
@@ -44,7 +44,7 @@ func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
 		return out
 	}
 	want := scores("Zeit", "version < 3")
-	s.terms.cache.merged.values = nil
+	s.terms.cache.merged.entries = nil
 	scores("Arbeit", "") // has the same compound, but leaves out other chunks
 	for range 2 {
 		if got := scores("Zeit", "version = 0"); !maps.Equal(got, want) {

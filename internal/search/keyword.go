@@ -26,23 +26,25 @@ type wordTerm struct {
 	named []namedDoc
 }
 
+// wordList is a posting list that a query word matches in one segment.
 type wordList struct {
 	seg   int
 	list  []byte
 	share float32 // of the word's weight
-	whole bool    // list is the term's list in the dictionary
-	term  int     // index in the segment's dictionary
-	skips []skip  // set by the first lookup of a chunk
-	dense []uint8 // list as a frequency for each chunk; nil for most terms
 
-	members bitmap // list as a set; nil for all but frequent prefixes
+	// These say with which other lists of the word it may share a chunk, see [highestShare].
+	languages  analysis.Languages // 0: all
+	isDisjoint bool
+
+	// Faster ways to read a long list. Each may be nil.
+	skips   []skip
+	index   *listIndex // of a term
+	dense   []uint8    // of a frequent term: its frequency in each chunk
+	members bitmap     // of a frequent prefix
 }
 
-// bytes returns the memory that the list takes besides the dictionary.
+// bytes returns the memory of a list that is not that of a term.
 func (l *wordList) bytes() int {
-	if l.whole {
-		return 0
-	}
 	return cap(l.list) + 8*(len(l.skips)+len(l.members))
 }
 
@@ -56,20 +58,21 @@ type namedDoc struct {
 // lookUp finds the posting lists of the words and their idf.
 func (sc *scope) lookUp(words []analysis.QueryTerm) []wordTerm {
 	v := sc.view
-	terms := make([]wordTerm, 0, len(words))
+	terms := make([]wordTerm, len(words))
 	perWord := min(len(v.segs), 16)
 	lists := make([]wordList, perWord*len(words))
-	for n, w := range words {
-		t := wordTerm{QueryTerm: w, lists: lists[n*perWord:][:0:perWord]}
+
+	sc.spread(len(words), func(n int) {
+		t := wordTerm{QueryTerm: words[n], lists: lists[n*perWord:][:0:perWord]}
 		for i := range v.segs {
-			for _, f := range w.Forms {
+			for _, f := range t.Forms {
 				t.addSegment(i, &v.segs[i], assuming(sc.assumed, f))
 			}
 		}
 		t.df = min(t.df, v.population())
 		t.idf = idf(t.df, v.population())
-		terms = append(terms, t)
-	}
+		terms[n] = t
+	})
 	return terms
 }
 
@@ -80,12 +83,15 @@ func (t *wordTerm) addSegment(at int, s *segView, f analysis.Form) {
 		if term := d.term(i); string(term) != f.Term && (!t.Prefix || !bytes.HasPrefix(term, []byte(f.Term))) {
 			break
 		}
-		l, count := s.visiblePart(s.seg.postingsIn(i, f))
+		l := s.seg.postingsIn(i, f)
+		count := s.countVisible(&l)
 		if count == 0 {
 			continue
 		}
-		if l.seg, l.share = at, f.Share; l.whole {
-			l.dense = s.seg.frequenciesOf(i, count)
+
+		l.seg, l.share, l.languages = at, f.Share, f.Languages
+		if isMostlyHidden := count*selectiveFilter < postingCount(l.list); l.index != nil && !isMostlyHidden {
+			l.dense = s.seg.frequenciesOf(l.index)
 		}
 		t.lists = append(t.lists, l)
 		if f.Share > 1-analysis.FoldedShare { // skip the exact spelling: the folded term's count includes it
@@ -161,10 +167,28 @@ func (s *scorer) add(list []byte) {
 	}
 }
 
-// addAmong is like add for a few allowed chunks. It leaves the scores of the others out of the CPU's cache.
-func (s *scorer) addAmong(list []byte, allowed bitmap) {
-	data := readPostings(list).data
-	for at, chunk := 0, -1; at < len(data); {
+// addAmong is like add for a few allowed chunks. It skips the parts of the list that have none.
+func (s *scorer) addAmong(l *wordList, allowed bitmap) {
+	from, previous := len(l.list)-len(readPostings(l.list).data), -1
+	wanted, ok := allowed.next(0)
+
+	for i := 0; i < len(l.skips) && ok; i++ {
+		end := l.skips[i]
+		if wanted <= end.chunk {
+			s.addAllowed(l.list[from:end.at], previous, allowed)
+			wanted, ok = allowed.next(end.chunk + 1)
+		}
+		from, previous = int(end.at), int(end.chunk)
+	}
+	if ok {
+		s.addAllowed(l.list[from:], previous, allowed)
+	}
+}
+
+// addAllowed adds the allowed ones of the postings that follow a chunk. It leaves the scores of the others out of the
+// CPU's cache.
+func (s *scorer) addAllowed(data []byte, chunk int, allowed bitmap) {
+	for at := 0; at < len(data); {
 		gap := int(data[at])
 		for shift := 7; data[at] >= 0x80; shift += 7 {
 			at++

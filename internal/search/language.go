@@ -2,6 +2,7 @@ package search
 
 import (
 	"math"
+	"slices"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -25,18 +26,14 @@ const (
 // Language detects the language of a query. A query is often too short to classify by itself, so
 // the result is the language whose chunks contain its words. It is "" if the evidence is unclear.
 func (v *View) Language(question string) string {
+	languages, words := v.presentLanguages(), evidenceWords(question)
+	counter := languageCounter{view: v, languages: languages, counts: make(map[string][]float64)}
+
 	best, first, second := "", math.Inf(-1), math.Inf(-1)
-	for _, language := range v.languages {
-		total := 0
-		for i := range v.segs {
-			total += v.segs[i].chunksInLanguage(language)
-		}
-		if language == "" || total == 0 {
-			continue
-		}
-		switch evidence := v.languageEvidence(language, total, question); {
+	for i, language := range languages {
+		switch evidence := counter.evidence(i, words); {
 		case evidence > first:
-			best, first, second = language, evidence, first
+			best, first, second = language.code, evidence, first
 		case evidence > second:
 			second = evidence
 		}
@@ -47,74 +44,107 @@ func (v *View) Language(question string) string {
 	return best
 }
 
-// languageEvidence sums the evidence of the query's words for a language that has the given number
-// of chunks.
-func (v *View) languageEvidence(language string, chunks int, question string) float64 {
-	sum, seen := 0.0, make(map[string]bool)
-	st := analysis.NewStemmer(language)
-	t := analysis.Tokenizer{Emit: func(t analysis.Token) {
-		if !t.Counted || t.Name || len(seen) == sampledWords || seen[string(t.Text)] {
-			return
-		}
-		word := string(t.Text)
-		seen[word] = true
-		if !t.Dense {
-			word = st.Terms(word, t.Stem)[0]
-		}
-		count := 0.0
+// presentLanguage is a language that the visible documents of a view have.
+type presentLanguage struct {
+	code   string
+	chunks int
+}
+
+func (v *View) presentLanguages() (out []presentLanguage) {
+	for _, code := range v.languages {
+		l := presentLanguage{code: code}
 		for i := range v.segs {
-			count += v.segs[i].countInLanguage(word, language)
+			l.chunks += v.segs[i].chunksInLanguage(code)
 		}
-		if count == 0 {
-			sum += unknownWordEvidence
-			return
+		if code != "" && l.chunks > 0 {
+			out = append(out, l)
 		}
-		sum += max(unknownWordEvidence, math.Log(count/float64(chunks+smoothingChunks)/neutralShare))
+	}
+	return out
+}
+
+// evidenceWord is a word of a query, with the flags of its [analysis.Token].
+type evidenceWord struct {
+	text        string
+	dense, stem bool
+}
+
+// evidenceWords returns the distinct words of a query that count for its language.
+func evidenceWords(question string) (words []evidenceWord) {
+	t := analysis.Tokenizer{Emit: func(t analysis.Token) {
+		isRepeated := slices.ContainsFunc(words, func(w evidenceWord) bool { return w.text == string(t.Text) })
+		if t.Counted && !t.Name && len(words) < sampledWords && !isRepeated {
+			words = append(words, evidenceWord{string(t.Text), t.Dense, t.Stem})
+		}
 	}}
 	t.Run(norm.NFC.String(analysis.Truncate(question)))
+	return words
+}
+
+// languageCounter estimates how many chunks of each language contain the terms of a query. Most languages turn a
+// word into the same term, so it counts a term for all of them at once.
+type languageCounter struct {
+	view      *View
+	languages []presentLanguage
+	counts    map[string][]float64 // by term, and then by language
+
+	decoded, sample sparseBitmap // buffers
+}
+
+// evidence sums the evidence of the query's words for one of the languages.
+func (c *languageCounter) evidence(language int, words []evidenceWord) (sum float64) {
+	stemmer := analysis.NewStemmer(c.languages[language].code)
+	chunks := float64(c.languages[language].chunks + smoothingChunks)
+
+	for _, w := range words {
+		term := w.text
+		if !w.dense {
+			term = stemmer.Terms(term, w.stem)[0]
+		}
+
+		if c.counts[term] == nil {
+			c.counts[term] = make([]float64, len(c.languages))
+			for i := range c.view.segs {
+				c.countIn(&c.view.segs[i], term)
+			}
+		}
+		sum += max(unknownWordEvidence, math.Log(c.counts[term][language]/chunks/neutralShare))
+	}
 	return sum
 }
 
-// countInLanguage estimates how many chunks of documents in a language contain a term, from the
-// first postings of the term.
-func (s *Segment) countInLanguage(term, language string) float64 {
-	inLanguage := s.languageChunks[language]
-	if inLanguage == 0 {
-		return 0
-	}
-	at, ok := s.terms.find(term)
+// countIn adds the visible chunks of a segment to the counts of a term. Their languages are those of the first ones.
+func (c *languageCounter) countIn(s *segView, term string) {
+	at, ok := s.seg.terms.find(term)
 	if !ok {
-		return 0
+		return
 	}
-	list := s.terms.list(at)
-	switch n := postingCount(list); {
-	case inLanguage == s.Chunks():
-		return float64(n)
-	case n < sampledPostings/4: // most terms: caching them all would cost more
-		return s.sampleInLanguage(list, language)
-	}
-	known, ok := s.terms.cache.languageCounts.Load(termLanguage{at, language})
-	if !ok {
-		known = s.sampleInLanguage(list, language)
-		s.terms.cache.languageCounts.Store(termLanguage{at, language}, known)
-	}
-	return known.(float64)
-}
 
-// termLanguage is the index of a term, and a language.
-type termLanguage struct {
-	at       int
-	language string
-}
-
-func (s *Segment) sampleInLanguage(list []byte, language string) float64 {
-	read, found, inLanguage := 0, 0, s.chunksIn(language)
-	for p := readPostings(list); read < sampledPostings && p.next(); read++ {
-		if inLanguage.has(uint32(p.chunk)) {
-			found++
+	counts := c.counts[term]
+	if len(s.seg.languageChunks) == 1 && s.mask == nil {
+		for i, language := range c.languages {
+			if s.chunksInLanguage(language.code) > 0 {
+				counts[i] += float64(postingCount(s.seg.terms.list(at)))
+			}
 		}
+		return
 	}
-	return float64(found) * float64(postingCount(list)) / float64(read)
+
+	l := s.seg.postingsAt(at)
+	sampled := l.memberSet(&c.decoded).firstExcept(s.hiddenChunks(), sampledPostings, &c.sample)
+	visible := sampled
+	if sampled == sampledPostings {
+		visible = s.countVisible(&l)
+	}
+
+	for i, language := range c.languages {
+		isAbsent := l.index != nil && l.index.languages&analysis.LanguageOf(language.code) == 0
+		if sampled == 0 || isAbsent || s.chunksInLanguage(language.code) == 0 {
+			continue
+		}
+		found := sampled - c.sample.countExcept(s.seg.chunksIn(language.code))
+		counts[i] += float64(found) * float64(visible) / float64(sampled)
+	}
 }
 
 // chunksIn returns the chunks of the documents in a language.

@@ -2,7 +2,7 @@ package search
 
 import (
 	"math/bits"
-	"strconv"
+	"slices"
 
 	"granary.dev/granary/internal/search/analysis"
 )
@@ -40,8 +40,9 @@ func assuming(assumed analysis.Languages, f analysis.Form) analysis.Form {
 
 // chunkLanguages has the language of each chunk of a segment.
 type chunkLanguages struct {
-	all  analysis.Languages
-	bits []uint8 // by chunk, the position of its language in a set; nil if all have the same
+	all    analysis.Languages
+	bits   []uint8  // by chunk, the position of its language in a set; nil if all have the same
+	chunks []bitmap // by that position
 }
 
 func (l *chunkLanguages) of(chunk uint32) analysis.Languages {
@@ -51,23 +52,55 @@ func (l *chunkLanguages) of(chunk uint32) analysis.Languages {
 	return 1 << l.bits[chunk]
 }
 
-// count returns how many chunks of a posting list a form applies to. Usually that is all or none of them.
-func (l *chunkLanguages) count(list []byte, f analysis.Form) (n int) {
-	for p := readPostings(list); p.next(); {
-		n += int(f.Languages >> l.bits[p.chunk] & 1)
+// ofAll returns the languages of some chunks.
+func (l *chunkLanguages) ofAll(chunks *sparseBitmap) (found analysis.Languages) {
+	if l.bits == nil {
+		return l.all
 	}
-	return n
-}
-
-// filter returns those n postings of a list that a form applies to.
-func (l *chunkLanguages) filter(list []byte, f analysis.Form, n int) wordList {
-	kept := make([]occurrence, 0, n)
-	for p := readPostings(list); len(kept) < n && p.next(); {
-		if f.AppliesTo(l.of(uint32(p.chunk))) {
-			kept = append(kept, occurrence{chunk: uint32(p.chunk), freq: p.freq})
+	for bit, inLanguage := range l.chunks {
+		if inLanguage != nil && chunks.intersects(inLanguage) {
+			found |= 1 << bit
 		}
 	}
-	return encodeList(kept)
+	return found
+}
+
+// chunksOf returns the chunks in some languages, in a segment that has several. It must not be modified.
+func (l *chunkLanguages) chunksOf(wanted analysis.Languages) (chunks bitmap) {
+	for bit, inLanguage := range l.chunks {
+		switch {
+		case inLanguage == nil || wanted&(1<<bit) == 0:
+		case chunks == nil:
+			chunks = inLanguage
+		default:
+			chunks = slices.Clone(chunks)
+			chunks.add(inLanguage)
+		}
+	}
+	return chunks
+}
+
+// in returns the languages of the chunks of a list.
+func (l *chunkLanguages) in(list *wordList) (found analysis.Languages) {
+	if list.index != nil {
+		return list.index.languages
+	}
+	for p := readPostings(list.list); p.next(); {
+		found |= l.of(uint32(p.chunk))
+	}
+	return found
+}
+
+// filter returns the postings of a short list that are in some languages.
+func (l *chunkLanguages) filter(list []byte, wanted analysis.Languages) []byte {
+	body, count := postingWriter{out: make([]byte, 0, len(list)), last: -1}, 0
+	for p := readPostings(list); p.next(); {
+		if l.of(uint32(p.chunk))&wanted != 0 {
+			body.add(uint32(p.chunk), p.freq)
+			count++
+		}
+	}
+	return slices.Concat(beginPostings(nil, count).out, body.out)
 }
 
 func (s *Segment) chunkLanguages() *chunkLanguages {
@@ -81,43 +114,46 @@ func (s *Segment) chunkLanguages() *chunkLanguages {
 		}
 
 		l.bits = make([]uint8, 0, s.Chunks())
+		l.chunks = make([]bitmap, 32)
 		for doc := range s.docs {
 			bit := uint8(bits.TrailingZeros32(uint32(analysis.LanguageOf(s.docs[doc].language))))
 			for range s.chunksOf(uint32(doc)) {
 				l.bits = append(l.bits, bit)
 			}
+
+			if l.chunks[bit] == nil {
+				l.chunks[bit] = newBitmap(s.Chunks())
+			}
+			l.chunks[bit].setRange(s.docStart[doc], s.docStart[doc+1])
 		}
-		return l, int64(len(l.bits))
+		return l, int64(len(l.bits) + len(l.bits)/8*len(s.languages))
 	})
 }
 
 // postingsIn returns the postings of term i in the documents that a form applies to.
 func (s *Segment) postingsIn(i int, f analysis.Form) wordList {
-	d, languages := &s.terms, s.chunkLanguages()
-	l := wordList{list: d.list(i), term: i, whole: true}
-	switch {
-	case !f.AppliesTo(languages.all):
+	languages := s.chunkLanguages()
+	if !f.AppliesTo(languages.all) {
 		return wordList{}
-	case f.Languages == 0 || languages.all&^f.Languages == 0:
+	}
+
+	l := s.postingsAt(i)
+	if f.Languages == 0 || languages.all&^f.Languages == 0 {
 		return l
 	}
 
-	key, count := "", postingCount(l.list)
-	if count >= minCachedPostings {
-		key = strconv.Itoa(i) + ":" + strconv.Itoa(int(f.Languages&languages.all))
-		if known, ok := s.browse.languageLists.get(key); ok {
-			return known
-		}
+	// A form usually applies to all chunks of a list, or to none.
+	present := languages.in(&l)
+	wanted := present & f.Languages
+	switch {
+	case wanted == present:
+		return l
+	case wanted == 0:
+		return wordList{}
+	case l.index == nil:
+		return wordList{list: languages.filter(l.list, wanted)}
 	}
-
-	if kept := languages.count(l.list, f); kept < count {
-		l = languages.filter(l.list, f, kept)
-	}
-
-	if key != "" {
-		s.browse.languageLists.put(key, l, l.bytes(), len(d.postings)/mergedListsShare)
-	}
-	return l
+	return s.indexedList(listKey{i, wanted}, func() *listIndex { return l.index.partIn(languages.chunksOf(wanted)) })
 }
 
 // postingsOfForm is [Segment.postingsIn] for the term of a form.

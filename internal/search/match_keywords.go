@@ -33,9 +33,9 @@ func newKeywordSearch(sc *scope, expanded *expansion, plan *Plan) *keywordSearch
 	}
 	k.terms, k.bound = weighTerms(terms, k.named.lift)
 
-	k.words = sc.view.scoreWords(k.terms, sc.view.acquireAccumulator(), sc.averageLength())
+	k.words = sc.scoreWords(k.terms, sc.averageLength())
 	if sc.count < sc.chunks/selectiveFilter {
-		k.words.only = sc.allowed
+		k.words.restrictTo(sc.allowed)
 	}
 	return k
 }

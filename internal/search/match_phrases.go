@@ -77,7 +77,7 @@ func (k *keywordSearch) matchPhrases(ctx context.Context, quoted []string) (matc
 	}
 
 	// The candidates are chosen by their complete keyword scores.
-	if err := k.words.read(ctx, len(k.words.unread)); err != nil {
+	if err := k.words.readAll(ctx); err != nil {
 		return nil, false, err
 	}
 	candidates := k.findPhraseCandidates(list)
@@ -229,6 +229,10 @@ func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
 	for _, l := range t.lists {
 		if l.seg == seg && l.members != nil {
 			with.add(l.members)
+		} else if l.seg == seg && l.index != nil {
+			for i, at := range l.index.members.at {
+				with[at] |= l.index.members.words[i]
+			}
 		} else if l.seg == seg {
 			for p := readPostings(l.list); p.next(); {
 				with.set(uint32(p.chunk))

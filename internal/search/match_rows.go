@@ -129,7 +129,7 @@ func (x *exactMatcher) rowLists(seg int) []rowList {
 func (v *View) hasInText(t *wordTerm, chunk uint32) bool {
 	seg := v.segmentAt(chunk)
 	for i := range t.lists {
-		if l := &t.lists[i]; l.seg == seg && l.frequency(&v.segs[seg].seg.terms, chunk-v.segs[seg].base) > 0 {
+		if l := &t.lists[i]; l.seg == seg && l.frequency(chunk-v.segs[seg].base) > 0 {
 			return true
 		}
 	}

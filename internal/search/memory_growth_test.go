@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search/filter"
 )
@@ -37,7 +38,17 @@ func TestN2_WhatSearchesBuildCountsAgainstTheLimit(t *testing.T) {
 	barley, _ := segment.terms.find("barley")
 	for name, use := range map[string]func(){
 		"a column":                  func() { x.View().SelectDocuments(t.Context(), cheap, nil) },
-		"the frequencies of a term": func() { segment.frequenciesOf(barley, len(docs)) },
+		"the frequencies of a term": func() { segment.frequenciesOf(segment.postingsAt(barley).index) },
+		"the masks of readers": func() {
+			masks := new(AccessCache)
+			for reader := range 8 {
+				x.View().Restrict(masks, Reader{
+					Key:    fmt.Sprint(reader),
+					RuleOf: func(string) (*kb.AccessRule, bool) { return nil, true },
+					Allows: func(*kb.AccessRule) bool { return true },
+				})
+			}
+		},
 	} {
 		before := m.Stats().Held
 		use()

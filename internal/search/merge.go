@@ -1,8 +1,6 @@
 package search
 
 import (
-	"bytes"
-	"math"
 	"slices"
 )
 
@@ -113,129 +111,6 @@ func (m *merger) mergeNames() {
 		}
 	}
 	m.out.names = newNameIndex(keys)
-}
-
-// cursor is a position in the sorted terms of one source.
-type cursor struct {
-	source, term int
-	text         []byte
-	prefix       uint64 // prefixKey of text, which decides most comparisons
-}
-
-func (c *cursor) before(o *cursor) bool {
-	if c.prefix != o.prefix {
-		return c.prefix < o.prefix
-	}
-	order := bytes.Compare(c.text, o.text)
-	return order < 0 || order == 0 && c.source < o.source
-}
-
-// mergeTerms merges the dictionaries and postings. It returns false if stop interrupted it.
-func (m *merger) mergeTerms(stop func() bool) bool {
-	h := make([]cursor, 0, len(m.segs))
-	var terms, blob, largest, postings int
-	for i := range m.segs {
-		d := &m.segs[i].seg.terms
-		terms = max(terms, d.len())
-		blob = max(blob, len(d.blob))
-		largest = max(largest, len(d.postings))
-		postings += len(d.postings)
-		if d.len() > 0 {
-			h = append(h, cursor{source: i, text: d.term(0), prefix: prefixKey(d.term(0))})
-		}
-	}
-	for i := len(h)/2 - 1; i >= 0; i-- {
-		siftDown(h, i)
-	}
-
-	// A vocabulary grows with about the square root of its text (Heaps' law).
-	growth := math.Sqrt(float64(postings) / float64(max(1, largest)))
-	terms = int(float64(terms) * growth)
-	out := termDict{
-		blob:     make([]byte, 0, int(float64(blob)*growth)),
-		postings: make([]byte, 0, postings+postings/32),
-		offsets:  make([]uint32, 1, terms+1),
-		starts:   make([]uint32, 1, terms+1),
-	}
-	var group []cursor
-	var hits []occurrence
-	for n := 0; len(h) > 0; n++ {
-		if n%4096 == 0 && stop() {
-			return false
-		}
-		term := h[0].text
-		group = group[:0]
-		for len(h) > 0 && bytes.Equal(h[0].text, term) {
-			group = append(group, h[0])
-			h = m.advance(h)
-		}
-		hits = m.collect(group, hits[:0])
-		if len(hits) == 0 {
-			continue
-		}
-		w := beginPostings(out.postings, len(hits))
-		for _, o := range hits {
-			w.add(o.chunk, o.freq)
-		}
-		out.postings = w.out
-		out.blob = append(out.blob, term...)
-		out.offsets = append(out.offsets, uint32(len(out.blob)))
-		out.starts = append(out.starts, uint32(len(out.postings)))
-	}
-	out.blob = shrinkToFit(out.blob)
-	out.postings = shrinkToFit(out.postings)
-	out.offsets = shrinkToFit(out.offsets)
-	out.starts = shrinkToFit(out.starts)
-	out.buildSparseIndex()
-	m.out.terms = out
-	return true
-}
-
-// collect gathers the live postings of one term. They are sorted, because sources are laid out in order.
-func (m *merger) collect(group []cursor, hits []occurrence) []occurrence {
-	for _, c := range group {
-		at := m.chunkAt[c.source]
-		r := readPostings(m.segs[c.source].seg.terms.list(c.term))
-		for r.next() {
-			if to := at[r.chunk]; to >= 0 {
-				hits = append(hits, occurrence{chunk: uint32(to), freq: r.freq})
-			}
-		}
-	}
-	return hits
-}
-
-// advance moves the first cursor of the heap to its next term.
-func (m *merger) advance(h []cursor) []cursor {
-	c := &h[0]
-	d := &m.segs[c.source].seg.terms
-	c.term++
-	if c.term < d.len() {
-		c.text = d.term(c.term)
-		c.prefix = prefixKey(c.text)
-	} else {
-		h[0] = h[len(h)-1]
-		h = h[:len(h)-1]
-	}
-	siftDown(h, 0)
-	return h
-}
-
-// siftDown restores the heap below i.
-func siftDown(h []cursor, i int) {
-	for {
-		least := i
-		for child := 2*i + 1; child <= 2*i+2 && child < len(h); child++ {
-			if h[child].before(&h[least]) {
-				least = child
-			}
-		}
-		if least == i {
-			return
-		}
-		h[i], h[least] = h[least], h[i]
-		i = least
-	}
 }
 
 // mergeVectors copies the quantised rows unchanged. It returns false if stop interrupted it.

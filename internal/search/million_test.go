@@ -54,14 +54,13 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(
+		w := scopeOf(v).scoreWords(
 			scopeOf(v).lookUp(analysis.AnalyzeQuery(text, nil)),
-			v.acquireAccumulator(),
 			scopeOf(v).averageLength(),
 		)
 		defer w.sums.release()
 		if !skipping {
-			w.read(b.Context(), len(w.unread))
+			w.readAll(b.Context())
 		}
 		if best, err := w.best(b.Context(), make([]bitmap, segments), 100); err != nil || len(best) != 100 {
 			b.Fatal(len(best), err)

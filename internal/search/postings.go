@@ -43,14 +43,13 @@ func (w *postingWriter) add(chunk, frequency uint32) {
 // validPostings.
 type postingReader struct {
 	data  []byte
-	left  int
 	chunk int64
 	freq  uint32
 }
 
 func readPostings(list []byte) postingReader {
-	n, size := binary.Uvarint(list)
-	return postingReader{data: list[size:], left: int(n), chunk: -1}
+	_, size := binary.Uvarint(list)
+	return postingReader{data: list[size:], chunk: -1}
 }
 
 func postingCount(list []byte) int {
@@ -59,25 +58,29 @@ func postingCount(list []byte) int {
 }
 
 func (r *postingReader) next() bool {
-	if r.left == 0 {
+	data := r.data
+	if len(data) == 0 {
 		return false
 	}
-	r.left--
-	if d := r.data; len(d) > 1 &&
-		d[0]|d[d[0]&1] < 0x80 { // the usual case, without a branch on whether a frequency follows
-		more := d[0] & 1
-		r.data, r.chunk, r.freq = d[1+more:], r.chunk+int64(d[0]>>1)+1, 1+uint32((d[1]+1)&-more)
-		return true
+
+	gap, at := int64(data[0]), 0
+	for shift := 7; data[at] >= 0x80; shift += 7 {
+		at++
+		gap += (int64(data[at]) - 1) << (shift & 63)
 	}
-	v, size := binary.Uvarint(r.data)
-	r.data = r.data[size:]
-	r.chunk += int64(v>>1) + 1
-	r.freq = 1
-	if v&1 != 0 {
-		f, size := binary.Uvarint(r.data)
-		r.data = r.data[size:]
-		r.freq = uint32(f) + 2
+
+	// There is no branch on whether a frequency follows, because the CPU cannot predict it.
+	more := uint32(gap & 1)
+	at += int(more)
+	extra := uint32(data[at]) & -more
+	for shift := 7; data[at] >= 0x80; shift += 7 {
+		at++
+		extra += (uint32(data[at]) - 1) << (shift & 31)
 	}
+
+	r.data = data[at+1:]
+	r.chunk += gap>>1 + 1
+	r.freq = 1 + more + extra
 	return true
 }
 
@@ -111,69 +114,38 @@ func validPostings(list []byte, n int) bool {
 	return len(list) == 0
 }
 
-// skipEvery is the number of postings between two skips. Skips therefore take at most half of a list's size.
+// skipEvery is the usual number of postings between two skips. Skips therefore take up to half of a list's size.
 const skipEvery = 16
 
 // termCache caches what searches compute from long posting lists. Nothing in it is stored or
 // precomputed, because few terms are ever queried.
 type termCache struct {
-	skips          sync.Map // index of a term → []skip
-	frequencies    sync.Map // index of a term → []uint8, see [Segment.frequenciesOf]
+	lists  boundedCache[listKey, *listIndex]
+	merged boundedCache[string, wordList] // see [wordTerm.listOf]
+	skips  sync.Map                       // index of a row term → []skip
+	chunks sync.Map                       // language → bitmap
+
+	frequencies    sync.Map // listKey → []uint8, see [Segment.frequenciesOf]
 	frequencyBytes atomic.Int64
-	openings       sync.Map               // index of a term → []opening
-	languageCounts sync.Map               // termLanguage → float64, see [Segment.countInLanguage]
-	chunks         sync.Map               // language → bitmap
-	merged         boundedCache[wordList] // see [wordTerm.listOf]
 
 	compoundsOnce, tablesOnce sync.Once
 	compounds                 compoundIndex
 	tables                    bitmap // chunks that contain a table
 }
 
-// cachedBytes returns the size of what searches have added to the dictionary's cache. The skips are left out, because
-// [Segment.measure] allows for them.
+// cachedBytes returns the size of what searches have added to the dictionary's cache. The skips of rows are left out,
+// because [Segment.measure] allows for them.
 func (d *termDict) cachedBytes() int64 {
 	if d.cache == nil {
 		return 0
 	}
 
 	// The counter goes on when the arrays have reached their limit.
-	return min(d.cache.frequencyBytes.Load(), int64(len(d.postings))) + d.cache.merged.size()
+	return min(d.cache.frequencyBytes.Load(), int64(len(d.postings))) + d.cache.merged.size() + d.cache.lists.size()
 }
 
 // mergedListsShare limits the merged lists of a segment to this fraction of its postings.
 const mergedListsShare = 8
-
-// boundedCache is a map that is emptied when it is full. It is safe for concurrent use.
-type boundedCache[V any] struct {
-	mu     sync.Mutex
-	values map[string]V
-	bytes  int
-}
-
-func (c *boundedCache[V]) get(key string) (V, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	v, ok := c.values[key]
-	return v, ok
-}
-
-func (c *boundedCache[V]) size() int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return int64(c.bytes)
-}
-
-func (c *boundedCache[V]) put(key string, v V, bytes, maxBytes int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	bytes += visibleListBytes + len(key)
-	c.bytes += bytes
-	if c.bytes > maxBytes {
-		c.values, c.bytes = nil, bytes
-	}
-	put(&c.values, key, v)
-}
 
 // A term is dense if one in denseShare chunks of a large segment has it. A few such terms are most of the postings
 // that searches read.
@@ -184,24 +156,24 @@ const (
 
 // frequenciesOf returns how often a dense term occurs in each chunk, or nil. These arrays take at most as much
 // memory as the segment's posting lists.
-func (s *Segment) frequenciesOf(term, count int) []uint8 {
+func (s *Segment) frequenciesOf(x *listIndex) []uint8 {
 	d, n := &s.terms, s.Chunks()
-	if n < minDenseChunks || count*denseShare < n {
+	if n < minDenseChunks || postingCount(x.list)*denseShare < n {
 		return nil
 	}
-	if known, ok := d.cache.frequencies.Load(term); ok {
+	if known, ok := d.cache.frequencies.Load(x.key); ok {
 		return known.([]uint8)
 	}
 	if d.cache.frequencyBytes.Add(int64(n)) > int64(len(d.postings)) {
 		return nil
 	}
 	frequencies := make([]uint8, n)
-	for p := readPostings(d.list(term)); frequencies != nil && p.next(); {
+	for p := readPostings(x.list); frequencies != nil && p.next(); {
 		if frequencies[p.chunk] = uint8(p.freq); p.freq > math.MaxUint8 {
 			frequencies = nil
 		}
 	}
-	d.cache.frequencies.Store(term, frequencies)
+	d.cache.frequencies.Store(x.key, frequencies)
 	return frequencies
 }
 
@@ -225,10 +197,10 @@ func (d *termDict) skipsOf(i int) []skip {
 	return skips
 }
 
-// buildSkips returns the skips of a list. The result is never nil.
+// buildSkips returns the skips of a list.
 func buildSkips(list []byte) []skip {
 	p := readPostings(list)
-	skips := make([]skip, 0, p.left/skipEvery)
+	skips := make([]skip, 0, postingCount(list)/skipEvery)
 	for read := 1; p.next(); read++ {
 		if read%skipEvery == 0 {
 			skips = append(skips, skip{uint32(p.chunk), uint32(len(list) - len(p.data))})
@@ -251,25 +223,19 @@ func skipsBefore(skips []skip, chunk uint32) int {
 	return gallop(from, end, func(i int) bool { return skips[i].chunk < chunk })
 }
 
-// frequency returns how often the list's term occurs in a chunk. d is the dictionary of its segment.
-func (l *wordList) frequency(d *termDict, chunk uint32) uint32 {
+// frequency returns how often the list's term occurs in a chunk.
+func (l *wordList) frequency(chunk uint32) uint32 {
 	if l.dense != nil {
 		return uint32(l.dense[chunk])
-	}
-	if l.skips == nil {
-		l.skips = d.skipsOf(l.term)
 	}
 	return frequencyIn(l.list, l.skips, chunk)
 }
 
-// seek returns a reader that is shortly before a chunk. d is the dictionary of the list's segment.
-func (l *wordList) seek(d *termDict, chunk uint32) postingReader {
-	if l.skips == nil {
-		l.skips = d.skipsOf(l.term)
-	}
+// seek returns a reader that is shortly before a chunk.
+func (l *wordList) seek(chunk uint32) postingReader {
 	p := readPostings(l.list)
 	if n := skipsBefore(l.skips, chunk); n > 0 {
-		p.data, p.chunk, p.left = l.list[l.skips[n-1].at:], int64(l.skips[n-1].chunk), p.left-n*skipEvery
+		p.data, p.chunk = l.list[l.skips[n-1].at:], int64(l.skips[n-1].chunk)
 	}
 	return p
 }

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -35,10 +34,14 @@ func compactForms(list forms) forms {
 	return out
 }
 
-// removeFrom removes the list's chunks from sorted occurrences. d is the dictionary of its segment.
-func (l *wordList) removeFrom(found []occurrence, d *termDict) []occurrence {
+// removeFrom removes the list's chunks from sorted occurrences.
+func (l *wordList) removeFrom(found []occurrence) []occurrence {
+	if l.index != nil {
+		members := l.index.members
+		return slices.DeleteFunc(found, func(o occurrence) bool { return members.advance(o.chunk, o.chunk+1) > 0 })
+	}
 	if len(found)*lookupCost < postingCount(l.list) {
-		return slices.DeleteFunc(found, func(o occurrence) bool { return l.frequency(d, o.chunk) > 0 })
+		return slices.DeleteFunc(found, func(o occurrence) bool { return l.frequency(o.chunk) > 0 })
 	}
 	p, kept := readPostings(l.list), found[:0]
 	for _, o := range found {
@@ -56,11 +59,17 @@ func encodeList(found []occurrence) wordList {
 	if len(found) == 0 {
 		return wordList{}
 	}
-	w := beginPostings(nil, len(found))
+	list := appendPostings(make([]byte, 0, 2*len(found)+1), found)
+	return wordList{list: list, skips: buildSkips(list)}
+}
+
+// appendPostings appends the posting list of sorted occurrences.
+func appendPostings(to []byte, found []occurrence) []byte {
+	w := beginPostings(to, len(found))
 	for _, o := range found {
 		w.add(o.chunk, o.freq)
 	}
-	return wordList{list: w.out, skips: buildSkips(w.out)}
+	return w.out
 }
 
 // match returns the chunks that contain all words, each with the lowest frequency of any word.
@@ -75,57 +84,88 @@ func (s *Segment) match(words []forms) (found []occurrence) {
 	return found
 }
 
-// union merges the postings of terms.
+// union merges the postings of terms, and adds the frequencies of the chunks that have several.
 func (s *Segment) union(terms forms) []occurrence {
-	var lists [][]byte
-	for _, term := range terms {
-		if l := s.postingsOfForm(term); l.list != nil {
-			lists = append(lists, l.list)
-		}
+	type formList struct {
+		form *analysis.Form
+		list []byte
 	}
-	if len(lists) == 0 {
-		return nil
-	}
-	// Sorted by length, the long lists take part in few merges.
-	slices.SortFunc(lists, func(a, b []byte) int { return cmp.Compare(len(a), len(b)) })
-	return unionOf(lists)
-}
+	var lists []formList
+	postings, languages := 0, s.chunkLanguages()
 
-// unionOf merges posting lists, of which the shortest come first, in two halves of about equal size.
-func unionOf(lists [][]byte) []occurrence {
-	if len(lists) == 1 {
-		p := readPostings(lists[0])
-		found := make([]occurrence, 0, p.left)
-		for p.next() {
-			found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
+	for i, f := range terms {
+		if !f.AppliesTo(languages.all) {
+			continue
 		}
+		at, ok := s.terms.find(f.Term)
+		if !ok {
+			continue
+		}
+
+		// A word can have thousands of compounds. Only for a long list is it worth caching its part in a language.
+		list := s.terms.list(at)
+		if postingCount(list) >= minCachedUnionPostings {
+			list = s.postingsIn(at, f).list
+		}
+		lists = append(lists, formList{&terms[i], list})
+		postings += postingCount(list)
+	}
+
+	found := make([]occurrence, 0, postings)
+	for _, l := range lists {
+		for p := readPostings(l.list); p.next(); {
+			if l.form.AppliesTo(languages.of(uint32(p.chunk))) {
+				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
+			}
+		}
+	}
+
+	if len(lists) < 2 || len(found) < 2 {
 		return found
 	}
-	low, high := 1, len(lists)-1
-	for lead := len(lists[0]) - len(lists[high]); low < high; {
-		if lead < 0 {
-			lead, low = lead+len(lists[low]), low+1
-		} else {
-			lead, high = lead-len(lists[high-1]), high-1
-		}
-	}
-	return mergeOccurrences(unionOf(lists[:low]), unionOf(lists[low:]))
+	return sumByChunk(found, s.Chunks())
 }
 
-// mergeOccurrences merges two sorted lists, and adds the frequencies of the chunks that are in both.
-func mergeOccurrences(a, b []occurrence) []occurrence {
-	out := make([]occurrence, 0, len(a)+len(b))
-	for len(a) > 0 && len(b) > 0 {
-		switch {
-		case a[0].chunk < b[0].chunk:
-			out, a = append(out, a[0]), a[1:]
-		case a[0].chunk > b[0].chunk:
-			out, b = append(out, b[0]), b[1:]
-		default:
-			out, a, b = append(out, occurrence{chunk: a[0].chunk, freq: a[0].freq + b[0].freq}), a[1:], b[1:]
+const minCachedUnionPostings = 16 * minCachedPostings
+
+// sumByChunk sorts occurrences, and merges those of one chunk. It overwrites found.
+func sumByChunk(found []occurrence, chunks int) []occurrence {
+	sorted := sortByChunk(found, chunks)
+
+	out := sorted[:1]
+	for _, o := range sorted[1:] {
+		if last := &out[len(out)-1]; last.chunk == o.chunk {
+			last.freq += o.freq
+		} else {
+			out = append(out, o)
 		}
 	}
-	return append(append(out, a...), b...)
+	return out
+}
+
+// sortByChunk is a radix sort. The largest segment that a merge makes takes two rounds.
+func sortByChunk(found []occurrence, chunks int) []occurrence {
+	const digitBits = 9
+	const digits = 1 << digitBits
+
+	next := make([]occurrence, len(found))
+	for shift := 0; (chunks-1)>>shift > 0; shift += digitBits {
+		var starts [digits + 1]uint32
+		for _, o := range found {
+			starts[o.chunk>>shift%digits+1]++
+		}
+		for digit := range digits {
+			starts[digit+1] += starts[digit]
+		}
+
+		for _, o := range found {
+			at := &starts[o.chunk>>shift%digits]
+			next[*at] = o
+			*at++
+		}
+		found, next = next, found
+	}
+	return found
 }
 
 // intersect keeps the occurrences whose chunks contain any of terms.
@@ -134,7 +174,7 @@ func (s *Segment) intersect(found []occurrence, terms forms) []occurrence {
 	for _, term := range terms {
 		if l := s.postingsOfForm(term); l.list != nil {
 			for i, o := range found {
-				frequencies[i] += l.frequency(&s.terms, o.chunk)
+				frequencies[i] += l.frequency(o.chunk)
 			}
 		}
 	}

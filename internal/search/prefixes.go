@@ -22,7 +22,7 @@ import (
 // typingIndex holds what a segment derives for queries that are being typed.
 type typingIndex struct {
 	// Single letters are the most expensive prefixes, so the many longer ones must not evict them.
-	initials, prefixes boundedCache[wordList]
+	initials, prefixes boundedCache[string, wordList]
 
 	titles derived[[]sortedTitle]
 	names  derived[*suggest.Dictionary]
@@ -61,7 +61,7 @@ func (s *Segment) prefixPostings(prefix string, except forms, key string) wordLi
 
 	l := u.encode()
 	if isExpensive {
-		cache.put(key, l, l.bytes(), len(s.terms.postings)/prefixListsShare)
+		cache.put(key, l, len(key)+l.bytes(), len(s.terms.postings)/prefixListsShare)
 	}
 	return l
 }

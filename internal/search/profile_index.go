@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 	"sync"
@@ -97,32 +98,42 @@ func (s *segView) openingsIn(l *wordList) []opening {
 	found := s.seg.cachedOpenings(l)
 	if len(found) > profile.MaxDocuments &&
 		slices.ContainsFunc(found, func(o opening) bool { return s.deadDocs.has(o.doc) }) {
-		return s.seg.readOpenings(l.list, s.deadDocs) // hidden documents must not count towards the limit (INV17)
+		return s.seg.readOpenings(l, s.deadChunks) // hidden documents must not count towards the limit (INV17)
 	}
 	return found
 }
 
 func (s *Segment) cachedOpenings(l *wordList) []opening {
-	if !l.whole || postingCount(l.list) < minCachedPostings {
-		return s.readOpenings(l.list, nil)
+	if l.index == nil {
+		return s.readOpenings(l, nil)
 	}
-	if known, ok := s.terms.cache.openings.Load(l.term); ok {
-		return known.([]opening)
-	}
-	found := s.readOpenings(l.list, nil)
-	s.terms.cache.openings.Store(l.term, found)
-	s.profiles().bytes.Add(visibleListBytes + 8*int64(cap(found)))
-	return found
+	l.index.openingsOnce.Do(func() { l.index.openings = s.readOpenings(l, nil) })
+	return l.index.openings
 }
 
-func (s *Segment) readOpenings(list []byte, dead bitmap) (found []opening) {
-	openings, end := s.profiles().openings, uint32(0)
-	for p := readPostings(list); len(found) <= profile.MaxDocuments && p.next(); {
-		if chunk := uint32(p.chunk); chunk < end {
-			found[len(found)-1].chunks++
-		} else if openings.has(chunk) {
-			if doc := s.docOf(chunk); !dead.has(doc) {
-				found, end = append(found, opening{doc, 1}), s.docStart[doc+1]
+// readOpenings leaves out the documents of some chunks, which may be nil.
+func (s *Segment) readOpenings(l *wordList, except bitmap) (found []opening) {
+	openings, buffer := s.profiles().openings, newSparseBitmap(minCachedPostings)
+	members := l.memberSet(&buffer)
+
+	end := uint32(0) // of the last document that was found
+	for i, at := range members.at {
+		word := members.words[i] & openings[at]
+		if except != nil {
+			word &^= except[at]
+		}
+
+		for ; word != 0; word &= word - 1 {
+			chunk := at<<6 + uint32(bits.TrailingZeros64(word))
+			if chunk < end {
+				continue
+			}
+
+			doc := s.docOf(chunk)
+			end = s.docStart[doc+1]
+			found = append(found, opening{doc, uint32(members.countRange(i, chunk, end))})
+			if len(found) > profile.MaxDocuments {
+				return found
 			}
 		}
 	}
@@ -142,7 +153,7 @@ func (s *Segment) countFromOpening(l *wordList, doc uint32) (n int) {
 		all := l.dense[from:s.docStart[doc+1]]
 		return len(all) - bytes.Count(all, []byte{0})
 	}
-	for p := l.seek(&s.terms, from); p.next() && p.chunk < int64(end); {
+	for p := l.seek(from); p.next() && p.chunk < int64(end); {
 		if p.chunk >= int64(from) {
 			n, end = n+1, s.docStart[doc+1]
 		}

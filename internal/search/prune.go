@@ -5,196 +5,138 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sort"
+	"sync"
 
 	"granary.dev/granary/internal/search/simd"
 )
 
-// lookupCost is the cost of looking up one chunk in a list, in postings read.
-const lookupCost = 16
-
-// roundingSlack widens bounds by more than the rounding error of float32 sums.
-const roundingSlack = 1.001
-
-// wordScores finds the best chunks by BM25, and skips the lists of frequent words where it can
-// (MaxScore). It reads the words rarest first. Once the remaining words cannot lift an unscored
-// chunk into the top, they are only looked up for the chunks that are close enough.
-//
-// Reading and looking up add the same values in the same order, so scores are bit-identical.
+// wordScores finds the best chunks of a view by BM25. It takes one segment at a time, so that its scores stay in the
+// CPU's cache, and the best chunks of the earlier ones let it skip more postings.
 type wordScores struct {
-	view           *View
-	sums           *accumulator // of the words that were read
-	unread         []unreadWord
-	fixed, perTerm float32
-	postings       int      // read so far
-	only           []bitmap // by segment, the chunks whose scores are needed; nil: all
+	scope    *scope
+	sums     *accumulator // of the words that were read
+	segments []segmentScores
 }
 
-type unreadWord struct {
-	lists        []wordList // by segment
-	weight       float32
-	postings     int
-	cost         int     // of reading them, in postings
-	maxRemaining float32 // upper bound of what this word and the later ones add to a score
-}
+func (sc *scope) scoreWords(terms []wordTerm, average float64) *wordScores {
+	v := sc.view
+	w := &wordScores{scope: sc, sums: v.acquireAccumulator(), segments: make([]segmentScores, len(v.segs))}
 
-func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) *wordScores {
-	w := &wordScores{
-		view:    v,
-		sums:    sums,
-		unread:  make([]unreadWord, len(terms)),
-		fixed:   float32(bm25K1 * (1 - bm25B)),
-		perTerm: float32(bm25K1 * bm25B / average),
+	unread := make([]unreadWord, len(terms)*len(v.segs))
+	for i := range w.segments {
+		s := &w.segments[i]
+		s.scores, s.maxima = w.sums.segment(i)
+		s.lengths = v.segs[i].seg.lengths
+		s.term = simd.BM25{Fixed: float32(bm25K1 * (1 - bm25B)), PerTerm: float32(bm25K1 * bm25B / average)}
+		s.base = v.segs[i].base
+		s.near = &w.sums.near[i]
+		s.unread = unread[i*len(terms):][:0]
 	}
+
+	byWeight := make([]*wordTerm, len(terms))
 	for i := range terms {
-		u := &w.unread[i]
-		u.lists, u.weight = terms[i].lists, float32(terms[i].idf*(bm25K1+1))
-		seg, shares := -1, float32(0)
-		for _, l := range u.lists {
-			if l.seg != seg {
-				seg, shares = l.seg, 0
-			}
-			shares += l.share
-			u.maxRemaining = max(u.maxRemaining, u.weight*shares)
-			u.postings, u.cost = u.postings+postingCount(l.list), u.cost+l.readCost()
-		}
+		byWeight[i] = &terms[i]
 		for _, n := range terms[i].named {
 			starts := v.segs[n.seg].seg.docStart
-			sums.add(n.seg, starts[n.doc], starts[n.doc+1], u.weight*n.share*nameShare)
+			w.sums.add(n.seg, starts[n.doc], starts[n.doc+1], terms[i].weight()*n.share*nameShare)
 		}
 	}
-	slices.SortStableFunc(w.unread, func(a, b unreadWord) int { return cmp.Compare(b.weight, a.weight) })
-	for i := len(w.unread) - 2; i >= 0; i-- {
-		w.unread[i].maxRemaining += w.unread[i+1].maxRemaining
+
+	slices.SortStableFunc(byWeight, func(a, b *wordTerm) int { return cmp.Compare(b.weight(), a.weight()) })
+	for _, t := range byWeight {
+		for lists := t.lists; len(lists) > 0; {
+			n := 1
+			for n < len(lists) && lists[n].seg == lists[0].seg {
+				n++
+			}
+			w.segments[lists[0].seg].addWord(lists[:n], t.weight())
+			lists = lists[n:]
+		}
 	}
 	return w
 }
 
-func (l *wordList) isVectorized() bool { return l.dense != nil && simd.AddsBM25() }
+// weight returns the highest score of the word in a text.
+func (t *wordTerm) weight() float32 { return float32(t.idf * (bm25K1 + 1)) }
 
-// readCost is the cost of adding the list to the scores, in postings.
-func (l *wordList) readCost() int {
-	const chunksPerPosting = 32
-	if l.isVectorized() {
-		return len(l.dense) / chunksPerPosting
+// restrictTo says that only the scores of some chunks are needed.
+func (w *wordScores) restrictTo(chunks []bitmap) {
+	for i := range w.segments {
+		w.segments[i].only = chunks[i]
 	}
-	return postingCount(l.list)
 }
 
-func (w *wordScores) scorer(u *unreadWord, l *wordList) scorer {
-	scores, maxima := w.sums.segment(l.seg)
-	return scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, term: w.termOf(u, l)}
-}
-
-func (w *wordScores) termOf(u *unreadWord, l *wordList) simd.BM25 {
-	return simd.BM25{Weight: u.weight * l.share, Fixed: w.fixed, PerTerm: w.perTerm}
-}
-
-// read adds the next n words to the sums.
-func (w *wordScores) read(ctx context.Context, n int) error {
-	for ; n > 0; n-- {
-		u := &w.unread[0]
-		for i := range u.lists {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			l := &u.lists[i]
-			switch s := w.scorer(u, l); {
-			case l.isVectorized():
-				simd.AddBM25(s.scores, s.maxima, l.dense, s.lengths, s.term)
-			case w.only == nil || w.only[l.seg] == nil:
-				s.add(l.list)
-			default:
-				s.addAmong(l.list, w.only[l.seg])
-			}
+// readAll completes the sums. Its only error is ctx's.
+func (w *wordScores) readAll(ctx context.Context) error {
+	w.scope.spread(len(w.segments), func(i int) {
+		for s := &w.segments[i]; len(s.unread) > 0 && ctx.Err() == nil; {
+			s.readWord()
 		}
-		w.postings += u.postings
-		w.unread = w.unread[1:]
-	}
-	return nil
+	})
+	return ctx.Err()
 }
 
-// best returns the limit best chunks that are allowed and have a score, in no order.
+func (w *wordScores) postingsRead() (n int) {
+	for i := range w.segments {
+		n += w.segments[i].postings
+	}
+	return n
+}
+
+// best returns the limit best chunks that are allowed and have a score. The result does not depend on the order in
+// which the segments are searched. Its only error is ctx's.
 func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scoredChunk, error) {
-	for len(w.unread) > 0 {
-		if near, floor := w.contenders(allowed, limit); near != nil {
-			return w.bestByLookups(near, floor, limit), nil
-		}
-		if err := w.read(ctx, 1); err != nil {
-			return nil, err
-		}
-	}
-	near, floor := w.sums.top(allowed, limit)
-	return w.view.cutAt(near, floor, limit), nil
-}
+	var mu sync.Mutex // guards top
+	top, found := newScoreHeap(limit, 0), make([][]scoredChunk, len(w.segments))
 
-// contenders returns the chunks that the unread words could lift into the top, and a lower bound of the
-// top scores. It returns none if a chunk without a score could get there, or if reading on seems faster.
-func (w *wordScores) contenders(allowed []bitmap, limit int) (near []scoredChunk, floor float32) {
-	const perBlock = 2 // contenders to expect in a block that has one
-	next := &w.unread[0]
-	affordable := next.cost / lookupCost
-	if affordable < perBlock*limit {
-		return nil, 0
-	}
-	blocks := w.sums.histogram(allowed)
-	if least := blocks.threshold(limit) - next.maxRemaining; least <= 0 ||
-		perBlock*blocks.countFrom(least) > affordable {
-		return nil, 0
-	}
-	_, floor = w.sums.top(allowed, limit)
-	least := floor/roundingSlack - next.maxRemaining
-	if least <= 0 {
-		return nil, 0
-	}
-	if near = w.sums.collect(allowed, least); len(near) > affordable {
-		return nil, 0
-	}
-	return near, floor
-}
+	w.scope.spread(len(w.segments), func(i int) {
+		if _, hasAny := allowed[i].next(0); allowed[i] != nil && !hasAny {
+			return
+		}
 
-func (w *wordScores) bestByLookups(near []scoredChunk, floor float32, limit int) []scoredChunk {
-	top := newScoreHeap(limit, floor)
-	for i := range near {
-		near[i].score = w.scoreIfAbove(near[i].chunk, top.floor())
-		top.offer(near[i].score)
+		mu.Lock()
+		floor := top.floor()
+		mu.Unlock()
+
+		found[i] = w.segments[i].best(ctx, allowed[i], limit, floor)
+
+		mu.Lock()
+		defer mu.Unlock()
+		for _, c := range found[i] {
+			top.offer(c.score)
+		}
+	})
+
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
-	return w.view.cutAt(near, top.floor(), limit)
+	return w.scope.view.cutAt(found, top.floor(), limit), nil
 }
 
 // score returns the score of any chunk.
-func (w *wordScores) score(chunk uint32) float32 { return w.scoreIfAbove(chunk, 0) }
-
-// scoreIfAbove returns the score of a chunk, or 0 as soon as it is certain to be below floor.
-func (w *wordScores) scoreIfAbove(chunk uint32, floor float32) float32 {
-	score, seg := w.sums.scores[chunk], w.view.segmentAt(chunk)
-	s := &w.view.segs[seg]
-	for i := range w.unread {
-		u := &w.unread[i]
-		if (score+u.maxRemaining)*roundingSlack < floor {
-			return 0
-		}
-		first := sort.Search(len(u.lists), func(j int) bool { return u.lists[j].seg >= seg })
-		for j := first; j < len(u.lists) && u.lists[j].seg == seg; j++ {
-			l := &u.lists[j]
-			if f := l.frequency(&s.seg.terms, chunk-s.base); f > 0 {
-				score += w.termOf(u, l).Score(float32(f), s.seg.lengths[chunk-s.base])
-			}
-		}
-	}
-	return score
+func (w *wordScores) score(chunk uint32) float32 {
+	s := &w.segments[w.scope.view.segmentAt(chunk)]
+	return s.scoreIfAbove(chunk-s.base, 0)
 }
 
 // cutAt returns up to limit chunks: those above floor, then those equal to it in the view's order.
-func (v *View) cutAt(near []scoredChunk, floor float32, limit int) []scoredChunk {
-	best, equal := make([]scoredChunk, 0, min(limit, len(near))), near[:0]
-	for _, s := range near {
-		if s.score > floor {
-			best = append(best, s)
-		} else if s.score == floor {
-			equal = append(equal, s)
+// It overwrites found.
+func (v *View) cutAt(found [][]scoredChunk, floor float32, limit int) []scoredChunk {
+	best := make([]scoredChunk, 0, min(limit, DefaultCandidates))
+	var equal []scoredChunk
+	for _, near := range found {
+		if equal == nil { // there may be thousands
+			equal = near[:0]
+		}
+		for _, s := range near {
+			if s.score > floor {
+				best = append(best, s)
+			} else if s.score == floor {
+				equal = append(equal, s)
+			}
 		}
 	}
+
 	if len(best)+len(equal) <= limit {
 		return append(best, equal...)
 	}

@@ -77,7 +77,7 @@ func (r *ranker) lengthCorrection(chunk uint32, d *matchedDocument) (correction 
 		t := &r.keywords.terms[i]
 		for j := range t.lists {
 			if l := &t.lists[j]; l.seg == d.seg {
-				f := float64(l.frequency(&s.seg.terms, chunk))
+				f := float64(l.frequency(chunk))
 				correction += t.idf * float64(l.share) * (score(f, interpolate(length, 1, d.lift)) - score(f, length))
 			}
 		}

@@ -76,7 +76,7 @@ func (r *pageRun) chunkSelection(docs documentSets) *Selection {
 func (r *pageRun) sortedHits(ctx context.Context, docs documentSets, from, to int, byScore bool) ([]Hit, error) {
 	if byScore && r.page.Matching != MatchBestHits {
 		// Reading the posting lists costs less than a lookup for each match.
-		if err := r.keywords.words.read(ctx, len(r.keywords.words.unread)); err != nil {
+		if err := r.keywords.words.readAll(ctx); err != nil {
 			return nil, err
 		}
 	}

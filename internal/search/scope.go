@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/search/analysis"
 )
 
@@ -19,11 +20,30 @@ type scope struct {
 	Selection
 	query   *Query
 	assumed analysis.Languages // of the documents whose language is unknown
+	turn    *fair.Turn         // lends further cores; nil: the search runs on one
+}
+
+// minParallelChunks is the size from which a search uses several cores. In a smaller index, waking another costs
+// about as much as the work that it would take over.
+const minParallelChunks = 1 << 19
+
+// spread calls work for each of n items, concurrently if the index is large and the node has cores to spare.
+func (sc *scope) spread(n int, work func(item int)) {
+	if sc.turn != nil {
+		sc.turn.Spread(n, work)
+		return
+	}
+	for item := range n {
+		work(item)
+	}
 }
 
 // newScope evaluates the filter of a query, unless [Query.Selection] has the result. Its only error is ctx's.
 func (v *View) newScope(ctx context.Context, q *Query) (*scope, error) {
 	sc := &scope{Selection: Selection{view: v}, query: q, assumed: v.mainLanguages()}
+	if v.chunks >= minParallelChunks {
+		sc.turn = fair.TurnOf(ctx)
+	}
 	if !q.LanguageDetected {
 		sc.assumed |= analysis.LanguageOf(q.Language)
 	}
@@ -127,4 +147,11 @@ func (sc *scope) copyOfAllowed(segment int) bitmap {
 // isAllowed reports whether the search may return a chunk of a segment.
 func (sc *scope) isAllowed(seg int, chunk uint32) bool {
 	return sc.allowed[seg] == nil || sc.allowed[seg].has(chunk)
+}
+
+// wordsOfSegments joins what find returns for each segment. It may call find concurrently.
+func (sc *scope) wordsOfSegments(find func(seg int) []string) []string {
+	found := make([][]string, len(sc.view.segs))
+	sc.spread(len(found), func(seg int) { found[seg] = find(seg) })
+	return slices.Concat(found...)
 }

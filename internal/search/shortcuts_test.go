@@ -61,9 +61,9 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := scopeOf(v).lookUp(analysis.AnalyzeQuery(question, nil))
 		average := scopeOf(v).averageLength()
-		all := v.scoreWords(terms, v.acquireAccumulator(), average)
-		some := v.scoreWords(terms, v.acquireAccumulator(), average)
-		if err := all.read(t.Context(), len(terms)); err != nil {
+		all := scopeOf(v).scoreWords(terms, average)
+		some := scopeOf(v).scoreWords(terms, average)
+		if err := all.readAll(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		allowed := make([]bitmap, len(v.segs))
@@ -88,7 +88,7 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 				t.Fatalf("%q: chunk %d has %v, want %v", question, c, got, score)
 			}
 		}
-		if some.postings < all.postings {
+		if some.postingsRead() < all.postingsRead() {
 			skipped++
 		}
 	}
@@ -115,14 +115,14 @@ func TestDenseTermsScoreLikeTheirPostingLists_C5(t *testing.T) {
 				}
 			}
 		}
-		score := func(terms []wordTerm, read int) *wordScores {
-			w := v.scoreWords(terms, v.acquireAccumulator(), 7.3)
-			if err := w.read(t.Context(), read); err != nil {
+		score := func(terms []wordTerm) *wordScores {
+			w := scopeOf(v).scoreWords(terms, 7.3)
+			if err := w.readAll(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			return w
 		}
-		got, want, unread := score(terms, len(terms)).sums, score(plain, len(plain)).sums, score(terms, 0)
+		got, want, unread := score(terms).sums, score(plain).sums, scopeOf(v).scoreWords(terms, 7.3)
 		if !slices.Equal(got.scores, want.scores) || !slices.Equal(got.maxima, want.maxima) {
 			t.Fatalf("%v: the scores differ", words)
 		}

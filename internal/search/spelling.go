@@ -137,7 +137,7 @@ func (s *Segment) countInDocument(word string, doc uint32) (n uint32) {
 		return 0
 	}
 
-	for p := l.seek(&s.terms, s.docStart[doc]); p.next() && p.chunk < int64(s.docStart[doc+1]); {
+	for p := l.seek(s.docStart[doc]); p.next() && p.chunk < int64(s.docStart[doc+1]); {
 		if p.chunk >= int64(s.docStart[doc]) {
 			n += p.freq
 		}
@@ -240,8 +240,7 @@ func (sp *speller) likeliest(word string, found []string) string {
 // spellingsNear returns the words of visible documents and of synonym rules within some edits of word.
 // Their first letter is that of word unless anyInitial is set.
 func (sp *speller) spellingsNear(word string, edits int, anyInitial bool) []string {
-	found := sp.synonymsNear(word, edits, anyInitial)
-	for i := range sp.view.segs {
+	indexed := sp.wordsOfSegments(func(i int) (found []string) {
 		d := &sp.view.segs[i].seg.terms
 		for at := range d.near(string(analysis.MarkSpelling), word, edits, anyInitial, sp.view.segs[i].visibleTerms()) {
 			if term := d.term(at)[1:]; utf8.RuneCount(term) >= analysis.MinTypoLetters-1 &&
@@ -249,8 +248,9 @@ func (sp *speller) spellingsNear(word string, edits int, anyInitial bool) []stri
 				found = append(found, string(term))
 			}
 		}
-	}
-	return found
+		return found
+	})
+	return append(sp.synonymsNear(word, edits, anyInitial), indexed...)
 }
 
 // inflectionsNear returns the words of visible documents whose stem is one edit from that of word:

@@ -19,7 +19,7 @@ type View struct {
 	revision  uint64
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
-	compounds *boundedCache[forms] // see [expander.compoundTerms]
+	compounds *boundedCache[string, forms] // see [expander.compoundTerms]
 
 	restricted    bool // see [View.Restrict]; total then covers only the visible chunks
 	visibleChunks int
@@ -139,7 +139,7 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 
 // layOut assigns each segment its base and computes the totals that searches need.
 func (v *View) layOut() {
-	v.chunks, v.total, v.languages, v.compounds = 0, 0, nil, new(boundedCache[forms])
+	v.chunks, v.total, v.languages, v.compounds = 0, 0, nil, new(boundedCache[string, forms])
 	for i := range v.segs {
 		sv := &v.segs[i]
 		sv.base = uint32(v.chunks)

@@ -24,8 +24,9 @@ type centres struct {
 
 	// groups clusters the centres themselves if there are many. A row is then compared only with
 	// the centres of its nearest groups.
-	groups  *centres
-	members [][]int
+	groups     *centres
+	members    [][]int
+	memberRows [][]int8 // by group, so that one call of the kernel compares a row with all of them
 
 	sums   []float32 // of the rows added since the last recompute
 	counts []int
@@ -122,9 +123,11 @@ func (c *centres) group() {
 	c.groups = train(Rows{Width: c.width, Scales: c.inverse, Read: c.rows}, len(c.members), func() bool {
 		return false
 	})
+	c.memberRows = make([][]int8, len(c.members))
 	for i := range n {
 		g := c.groups.nearest(c.rows(i, i+1))
 		c.members[g] = append(c.members[g], i)
+		c.memberRows[g] = append(c.memberRows[g], c.rows(i, i+1)...)
 	}
 }
 
@@ -136,14 +139,15 @@ func (c *centres) nearest(row []int8) int {
 	}
 	if c.groups == nil {
 		simd.Dot(query, c.values, c.dots)
-		return c.takeBest()
+		return c.nearestByDots()[0]
 	}
 	simd.Dot(query, c.groups.values, c.groups.dots)
 	best, highest := 0, float32(-math.MaxFloat32)
-	for range groupsTried {
-		for _, i := range c.members[c.groups.takeBest()] {
-			simd.Dot(query, c.rows(i, i+1), c.dots[:1])
-			if score := float32(c.dots[0]) * c.inverse[i]; score > highest {
+	for _, g := range c.groups.nearestByDots() {
+		members := c.members[g]
+		simd.Dot(query, c.memberRows[g], c.dots[:len(members)])
+		for j, i := range members {
+			if score := float32(c.dots[j]) * c.inverse[i]; score > highest {
 				best, highest = i, score
 			}
 		}
@@ -151,14 +155,22 @@ func (c *centres) nearest(row []int8) int {
 	return best
 }
 
-// takeBest returns the nearest centre by dots; the next call returns the next one.
-func (c *centres) takeBest() int {
-	best, highest := 0, float32(-math.MaxFloat32)
-	for i, dot := range c.dots {
-		if score := float32(dot) * c.inverse[i]; score > highest {
-			best, highest = i, score
-		}
+// nearestByDots returns the centres with the highest cosines according to dots, the nearest first.
+func (c *centres) nearestByDots() (best [groupsTried]int) {
+	var scores [groupsTried]float32
+	for i := range scores {
+		scores[i] = -math.MaxFloat32
 	}
-	c.dots[best] = math.MinInt32
+
+	for i, dot := range c.dots {
+		score, at := float32(dot)*c.inverse[i], groupsTried-1
+		if score <= scores[at] {
+			continue
+		}
+		for ; at > 0 && score > scores[at-1]; at-- {
+			best[at], scores[at] = best[at-1], scores[at-1]
+		}
+		best[at], scores[at] = i, score
+	}
 	return best
 }
