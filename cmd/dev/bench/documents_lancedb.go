@@ -16,7 +16,7 @@ func (b *documentsBench) runPeer(ctx context.Context) error {
 	if b.python == "" {
 		return nil
 	}
-	peer, err := b.env.startLanceDB(ctx, b.python)
+	peer, err := b.env.startPeer(ctx, b.python, "lancedb")
 	if err != nil {
 		return err
 	}
@@ -25,12 +25,12 @@ func (b *documentsBench) runPeer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.compareSearch(peer, "full-text index", keywordSearch, lanceRequest{Action: "keyword"}); err != nil {
+	if err := b.compareSearch(peer, "full-text index", keywordSearch, peerRequest{Action: "keyword"}); err != nil {
 		return err
 	}
 
 	// Granary can filter by any key without a declared index. LanceDB gets one, whose cost is not counted.
-	if _, err := peer.ask(lanceRequest{Action: "index_column", Column: "team"}); err != nil {
+	if _, err := peer.ask(peerRequest{Action: "index_column", Column: "team"}); err != nil {
 		return err
 	}
 
@@ -43,10 +43,10 @@ func (b *documentsBench) runPeer(ctx context.Context) error {
 }
 
 // loadPeer adds the records and builds the full-text index. It returns the CPU time of both.
-func (b *documentsBench) loadPeer(peer *lancePeer) (cpu time.Duration, err error) {
+func (b *documentsBench) loadPeer(peer *pythonPeer) (cpu time.Duration, err error) {
 	const batch = 10 * importBatch
 	for from := 0; from < b.documents; from += batch {
-		req := lanceRequest{Action: "add"}
+		req := peerRequest{Action: "add"}
 		for n := from; n < from+batch; n++ {
 			req.Texts = append(req.Texts, b.corpus.passage(n))
 			req.Metadata = append(req.Metadata, recordMetadata(n))
@@ -59,19 +59,19 @@ func (b *documentsBench) loadPeer(peer *lancePeer) (cpu time.Duration, err error
 		cpu += added.CPU
 	}
 
-	indexed, err := peer.ask(lanceRequest{Action: "index_text"})
+	indexed, err := peer.ask(peerRequest{Action: "index_text"})
 	return cpu + indexed.CPU, err
 }
 
 // measurePeerIndex builds a vector index, and reports the import rate, recall and searches with it. loading is
 // the CPU time of the import without that index.
-func (b *documentsBench) measurePeerIndex(peer *lancePeer, index string, loading time.Duration) error {
-	built, err := peer.ask(lanceRequest{Action: "index_vectors", Index: index})
+func (b *documentsBench) measurePeerIndex(peer *pythonPeer, index string, loading time.Duration) error {
+	built, err := peer.ask(peerRequest{Action: "index_vectors", Index: index})
 	if err != nil {
 		return err
 	}
 	recall, err := b.groundTruth().recall(func(question string) ([]string, error) {
-		found, err := peer.ask(lanceRequest{Action: "nearest", Texts: []string{question}})
+		found, err := peer.ask(peerRequest{Action: "nearest", Texts: []string{question}})
 		return found.Texts, err
 	})
 	if err != nil {
@@ -83,14 +83,14 @@ func (b *documentsBench) measurePeerIndex(peer *lancePeer, index string, loading
 		float64(b.documents)/cpu.Seconds(), megabytes(built.Bytes), recall)
 	b.peerRow("P15: LanceDB with "+index+", import", figure, b.importCPU, cpu)
 
-	if err := b.compareSearch(peer, index, hybridSearch, lanceRequest{Action: "hybrid"}); err != nil {
+	if err := b.compareSearch(peer, index, hybridSearch, peerRequest{Action: "hybrid"}); err != nil {
 		return err
 	}
-	return b.compareSearch(peer, index, rareSearch, lanceRequest{Action: "hybrid", Filter: "team = 't7'"})
+	return b.compareSearch(peer, index, rareSearch, peerRequest{Action: "hybrid", Filter: "team = 't7'"})
 }
 
 // compareSearch reports the CPU time of LanceDB's equivalent of a search, after a round that warms up.
-func (b *documentsBench) compareSearch(peer *lancePeer, index string, kind searchKind, req lanceRequest) error {
+func (b *documentsBench) compareSearch(peer *pythonPeer, index string, kind searchKind, req peerRequest) error {
 	var cpu time.Duration
 	for range 2 {
 		req.Texts = nil

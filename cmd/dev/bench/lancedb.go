@@ -11,10 +11,14 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"unicode"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// lanceBench compares hybrid search over real documentation with LanceDB's (P11). Both get the same
-// chunks, vectors and queries, and take turns.
+// lanceBench compares hybrid search over real documentation with LanceDB's (P11), and keyword search with
+// Tantivy's (P22). All get the same chunks, vectors and queries, and take turns.
 type lanceBench struct {
 	docs, python              string
 	chunks, questions, rounds int
@@ -79,7 +83,7 @@ func excerpts(texts []string, n int) (queries []string) {
 	rng, seen := rand.New(rand.NewPCG(11, 1)), make(map[string]bool)
 	for tries := 100 * n; tries > 0 && len(queries) < n; tries-- {
 		words := strings.FieldsFunc(texts[rng.IntN(len(texts))], func(r rune) bool {
-			return (r|0x20 < 'a' || r|0x20 > 'z') && (r < '0' || r > '9')
+			return !unicode.IsLetter(r) && !unicode.IsDigit(r)
 		})
 		if length := 6 + rng.IntN(7); len(words) > length {
 			if q := strings.Join(words[rng.IntN(len(words)-length):][:length], " "); !seen[q] {
@@ -90,59 +94,111 @@ func excerpts(texts []string, n int) (queries []string) {
 	return queries
 }
 
-func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
+// contest is one kind of search, and the peer that it is compared with.
+type contest struct {
+	goal, peer string
+	mode       granaryv1.SearchMode
+	load       []peerRequest
+	wanted     int // times the peer's searches per CPU second
+}
+
+func (b *lanceBench) compare(ctx context.Context, e *env) error {
 	texts := slices.Sorted(slices.Values(b.embedded()))
 	if len(texts) < 100 {
 		return fmt.Errorf("%s has only %d chunks of Markdown", b.docs, len(texts))
 	}
-	var peer *lancePeer
-	if b.python != "" {
-		if peer, err = e.startLanceDB(ctx, b.python); err != nil {
-			return err
-		}
-		for _, req := range []lanceRequest{
-			{Action: "add", Texts: texts},
-			{Action: "index_text"},
-			{Action: "index_vectors", Index: indexHNSW},
-		} {
-			if _, err := peer.ask(req); err != nil {
-				return err
-			}
-		}
+
+	add := peerRequest{Action: "add", Texts: texts}
+	contests := []contest{
+		{
+			goal:   "P11",
+			peer:   "LanceDB",
+			mode:   hybridMode,
+			load:   []peerRequest{add, {Action: "index_text"}, {Action: "index_vectors", Index: indexHNSW}},
+			wanted: 4,
+		},
+		{goal: "P22", peer: "Tantivy", mode: keywordMode, load: []peerRequest{add}, wanted: 1},
 	}
-	var ours, theirs []time.Duration
-	for queries := range slices.Chunk(excerpts(texts, (b.rounds+1)*b.questions), b.questions) {
-		next := 0
-		load, err := underLoad(1, len(queries), b.server.cpu, func() error {
-			next++
-			return b.server.find(ctx, queries[next-1])
-		})
-		if ours = append(ours, load.cpu); err == nil && b.python != "" {
-			var searched lanceResponse
-			searched, err = peer.ask(lanceRequest{Action: "hybrid", Texts: queries})
-			theirs = append(theirs, searched.CPU/time.Duration(len(queries)))
-		}
+
+	// No query is used twice, because the texts of its hits would be cached.
+	each := (b.rounds + 1) * b.questions
+	queries := excerpts(texts, len(contests)*each)
+	if len(queries) < len(contests)*each {
+		return fmt.Errorf("%s has too little text for that many queries", b.docs)
+	}
+
+	for i, c := range contests {
+		ours, theirs, err := b.takeTurns(ctx, e, c, queries[i*each:][:each])
 		if err != nil {
 			return err
 		}
+		b.report(c, len(texts), ours, theirs)
 	}
-	note("CPU time of a search in each round: Granary %v, LanceDB %v", ours, theirs)
-	report := func(what string, goal int, of func(rounds []time.Duration) time.Duration) {
-		compared, ratio := "–", "–"
-		if b.python != "" {
-			compared = "LanceDB: " + ms(of(theirs)) + " CPU"
-			ratio = fmt.Sprintf("%s its searches per CPU-second (goal %d)", times(of(theirs), of(ours)), goal)
+	return nil
+}
+
+// takeTurns returns the CPU time of a search in each round. theirs is empty without a Python.
+func (b *lanceBench) takeTurns(
+	ctx context.Context,
+	e *env,
+	c contest,
+	queries []string,
+) (ours, theirs []time.Duration, err error) {
+	var peer *pythonPeer
+	if b.python != "" {
+		if peer, err = e.startPeer(ctx, b.python, strings.ToLower(c.peer)); err != nil {
+			return nil, nil, err
 		}
-		row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation, %s",
-			len(texts), what), ms(of(ours))+" CPU", compared, ratio,
+		for _, req := range c.load {
+			if _, err := peer.ask(req); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+
+	for round := range slices.Chunk(queries, b.questions) {
+		sent := 0
+		load, err := underLoad(1, len(round), b.server.cpu, func() error {
+			req := &granaryv1.SearchRequest{Query: round[sent], Retrieval: &granaryv1.RetrievalConfig{Mode: &c.mode}}
+			sent++
+			_, err := b.server.search(ctx, req)
+			return err
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		ours = append(ours, load.cpu)
+
+		if peer != nil {
+			searched, err := peer.ask(peerRequest{Action: modeNames[c.mode], Texts: round})
+			if err != nil {
+				return nil, nil, err
+			}
+			theirs = append(theirs, searched.CPU/time.Duration(len(round)))
+		}
+	}
+	return ours, theirs, nil
+}
+
+func (b *lanceBench) report(c contest, chunks int, ours, theirs []time.Duration) {
+	note("CPU time of a search in each round: Granary %v, %s %v", ours, c.peer, theirs)
+
+	summarize := func(what string, of func(rounds []time.Duration) time.Duration) {
+		compared, ratio := "–", "–"
+		if len(theirs) > 0 {
+			compared = c.peer + ": " + ms(of(theirs)) + " CPU"
+			ratio = fmt.Sprintf("%s its searches per CPU-second (goal %d when warm)", times(of(theirs), of(ours)), c.wanted)
+		}
+		row(fmt.Sprintf("%s: %s search of %d chunks of documentation, %s", c.goal, modeNames[c.mode], chunks, what),
+			ms(of(ours))+" CPU", compared, ratio,
 			fmt.Sprintf("JSON, one connection, ten hits with text, %d dimensions, rounds of %d queries; %s",
 				dims, b.questions, machine()))
 	}
-	report(fmt.Sprint("the first ", 2*b.questions), 3, func(r []time.Duration) time.Duration {
+
+	summarize(fmt.Sprint("the first ", 2*b.questions), func(r []time.Duration) time.Duration {
 		return (r[0] + r[1]) / 2
 	})
-	report(fmt.Sprintf("median of %d warm rounds", b.rounds), 4, func(r []time.Duration) time.Duration {
+	summarize(fmt.Sprintf("median of %d warm rounds", b.rounds), func(r []time.Duration) time.Duration {
 		return quantile(slices.Clone(r[1:]), 0.5)
 	})
-	return nil
 }

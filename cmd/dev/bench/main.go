@@ -8,7 +8,7 @@
 //	failover   P7  time to the first acknowledged write after a node is killed
 //	quota      P8  cost of the rate limit check
 //	engine     P9  ingest, memory, disk and searches of one knowledge base, through the API
-//	lancedb    P11 CPU time of hybrid search over real documentation, compared with LanceDB
+//	lancedb    P11, P22: CPU time of searches over real documentation, compared with LanceDB and Tantivy
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
 //	documents  P15 to P17: import, start, search and erasure with many small documents, compared with LanceDB
 //	large      P23 start, search and erasure with millions of chunks in long, real documents

@@ -20,14 +20,14 @@ const (
 	indexHNSW = "HNSW"
 )
 
-// lancePeer is the process of tools/peers/lancedb_peer.py, which describes the protocol.
-type lancePeer struct {
+// pythonPeer is the process of a script in tools/peers. lancedb_peer.py describes the protocol.
+type pythonPeer struct {
 	synthetic *syntheticEmbedder
 	in        *json.Encoder
 	out       *json.Decoder
 }
 
-type lanceRequest struct {
+type peerRequest struct {
 	Action   string              `json:"action"`
 	Texts    []string            `json:"texts"`
 	Vectors  [][dims]int32       `json:"vectors"` // of Texts; set by ask
@@ -37,15 +37,15 @@ type lanceRequest struct {
 	Filter   string              `json:"filter"`
 }
 
-type lanceResponse struct {
+type peerResponse struct {
 	CPU   time.Duration `json:"cpu"`
 	Texts []string      `json:"texts"`
 	Bytes int64         `json:"bytes"`
 }
 
-func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, error) {
-	dir := filepath.Join(e.dir, "lancedb")
-	cmd := exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", dir)
+func (e *env) startPeer(ctx context.Context, python, name string) (*pythonPeer, error) {
+	dir := filepath.Join(e.dir, name)
+	cmd := exec.CommandContext(ctx, python, "tools/peers/"+name+"_peer.py", dir)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = childproc.Attributes(syscall.SIGKILL)
 	cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
@@ -56,11 +56,11 @@ func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, erro
 		return nil, err
 	}
 	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(dir)) })
-	return &lancePeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
+	return &pythonPeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
 }
 
 // ask sends a request with the vectors of its texts, and waits for the response.
-func (p *lancePeer) ask(req lanceRequest) (res lanceResponse, err error) {
+func (p *pythonPeer) ask(req peerRequest) (res peerResponse, err error) {
 	req.Vectors = make([][dims]int32, len(req.Texts))
 	for i, text := range req.Texts {
 		req.Vectors[i] = p.synthetic.of(text)
@@ -70,7 +70,7 @@ func (p *lancePeer) ask(req lanceRequest) (res lanceResponse, err error) {
 		return res, err
 	}
 	if err := p.out.Decode(&res); err != nil {
-		return res, fmt.Errorf("read the response of LanceDB: %w", err)
+		return res, fmt.Errorf("read the response of the peer: %w", err)
 	}
 	return res, nil
 }
