@@ -29,6 +29,8 @@ type shardWriter struct {
 
 	source *search.Index // that the shards are cut from
 	chunks int           // in a shard, usually
+
+	isIngesting bool
 }
 
 const (
@@ -53,6 +55,8 @@ func (m *Manager) writeShards(s *saveJob) {
 		stop:   &s.interrupted,
 		source: ix.engine,
 		chunks: m.cfg.chunksPerShard(ix.engine.View()),
+
+		isIngesting: m.host.Ingesting(),
 	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
 
@@ -108,7 +112,7 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 		n, _ := slices.BinarySearch(dirty, part.last+1)
 		if stale := max(w.chunksOf(dirty[:n]), lacking); stale*staleShare < part.chunks {
 			left = append(left, dirty[:n]...)
-		} else if next, err := w.writeRange(ctx, part); err != nil {
+		} else if next, err := w.writeRange(ctx, w.withoutUnfinished(part)); err != nil {
 			written, _ := slices.BinarySearch(dirty, next)
 			return append(append(left, next), dirty[written:]...), err
 		}
@@ -146,7 +150,7 @@ func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int)
 	at, _ := slices.BinarySearchFunc(w.stored, created, func(s storedShard, seq int64) int {
 		return cmp.Compare(s.last, seq)
 	})
-	part.last = math.MaxInt64 - 1
+	part.last = openEnd
 	if at < len(w.stored) {
 		if w.stored[at].has(created) {
 			return w.stored[at], 0
@@ -164,6 +168,33 @@ func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int)
 		part.first, part.chunks = w.stored[at-1].first, w.stored[at-1].chunks
 	}
 	return part, lacking
+}
+
+// openEnd ends the range after the last shard.
+const openEnd = math.MaxInt64 - 1
+
+// withoutUnfinished leaves the newest documents to the next save if some are about to get their vectors. Too few of
+// them would be outdated to rewrite their shard, so every load would read them from their rows.
+func (w *shardWriter) withoutUnfinished(part storedShard) storedShard {
+	if !w.isIngesting || part.last != openEnd {
+		return part
+	}
+
+	finished, omitted := part, 0
+	for d := range w.docs.Between(part.first, part.last).Scan {
+		if finished.last == openEnd && (!retrieval.IsSearchable(d) || !d.Live.Embedded) {
+			finished.last = d.CreatedSeq - 1
+		}
+		if finished.last != openEnd {
+			omitted += shardedChunks(d)
+		}
+	}
+
+	// That many may have to wait for long, such as for an unavailable service.
+	if omitted >= w.chunks/2 || finished.last < part.first {
+		return part
+	}
+	return finished
 }
 
 // shardedChunks returns how many chunks a document counts for in a shard: 0 if it belongs in none.

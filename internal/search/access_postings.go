@@ -2,7 +2,6 @@ package search
 
 import (
 	"math/bits"
-	"slices"
 )
 
 const (
@@ -69,14 +68,6 @@ func (s *segView) visibleTerms() bitmap {
 	defer m.mu.Unlock()
 	m.terms = terms
 	return terms
-}
-
-// withoutHidden removes the occurrences that must not count in a restricted view.
-func (s *segView) withoutHidden(found []occurrence) []occurrence {
-	if s.mask == nil {
-		return found
-	}
-	return slices.DeleteFunc(found, func(o occurrence) bool { return s.deadChunks.has(o.chunk) })
 }
 
 // chunksInLanguage counts the chunks of the documents in a language.

@@ -89,3 +89,17 @@ func (b *sparseBitmap) advance(from, to uint32) int {
 }
 
 func (b *sparseBitmap) shrink() { b.at, b.words = shrinkToFit(b.at), shrinkToFit(b.words) }
+
+// removeFrom removes the members from sorted occurrences.
+func (b *sparseBitmap) removeFrom(found []occurrence) []occurrence {
+	kept, i := found[:0], 0
+	for _, o := range found {
+		for i < len(b.at) && b.at[i] < o.chunk>>6 {
+			i++
+		}
+		if i == len(b.at) || b.at[i] != o.chunk>>6 || b.words[i]>>(o.chunk&63)&1 == 0 {
+			kept = append(kept, o)
+		}
+	}
+	return kept
+}

@@ -222,9 +222,9 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 	case a.chunks != nil:
 		found = slices.Clone(a.chunks[seg])
 	case a.isEnglishPlural:
-		found = s.withoutHidden(s.seg.matchWithoutEnglishStems(a.words[0]))
+		found = s.seg.matchWithoutEnglishStems(a.words[0], s.hiddenChunks())
 	default:
-		found = s.withoutHidden(s.seg.match(a.words))
+		found = s.seg.match(a.words, s.hiddenChunks())
 	}
 
 	long := len(found) >= minCachedPostings

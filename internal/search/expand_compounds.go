@@ -73,7 +73,7 @@ func (s *Segment) compounds() *compoundIndex {
 func (s *Segment) compoundingChunks() (chunks bitmap) {
 	english := newBitmap(len(s.docs))
 	if s.languageChunks[""] > 0 {
-		for _, o := range s.union(formsOf("the", "and", "are", "with", "you", "this", "that", "to", "a")) {
+		for _, o := range s.union(formsOf("the", "and", "are", "with", "you", "this", "that", "to", "a"), nil) {
 			english.set(s.docOf(o.chunk))
 		}
 	}

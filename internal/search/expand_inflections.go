@@ -37,9 +37,9 @@ func (v *View) hasDoubtfulLanguages() bool {
 }
 
 // matchWithoutEnglishStems returns those chunks with any of some forms that may lack English stems.
-func (s *Segment) matchWithoutEnglishStems(word forms) []occurrence {
+func (s *Segment) matchWithoutEnglishStems(word forms, except bitmap) []occurrence {
 	if s.records > 0 {
-		return slices.DeleteFunc(s.union(word), func(o occurrence) bool { return !s.mayLackEnglishStems(o.chunk) })
+		return slices.DeleteFunc(s.union(word, except), func(o occurrence) bool { return !s.mayLackEnglishStems(o.chunk) })
 	}
 
 	// Few long documents have no language, so most postings need not be read.
@@ -50,7 +50,7 @@ func (s *Segment) matchWithoutEnglishStems(word forms) []occurrence {
 			inUnknown = append(inUnknown, f)
 		}
 	}
-	return s.union(inUnknown)
+	return s.union(inUnknown, except)
 }
 
 // mayLackEnglishStems reports whether a chunk may be in English although it was not stemmed as such. A short text

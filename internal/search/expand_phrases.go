@@ -98,7 +98,7 @@ func (e *expander) verifyPhrase(ctx context.Context, a alternative) (p verifiedP
 func (e *expander) chunksWithAll(words []forms) (found []occurrence) {
 	for i := range e.view.segs {
 		s := &e.view.segs[i]
-		for _, o := range s.seg.match(words) {
+		for _, o := range s.seg.match(words, s.hiddenChunks()) {
 			if e.isAllowed(i, o.chunk) {
 				found = append(found, occurrence{chunk: s.base + o.chunk, freq: o.freq})
 			}

@@ -34,6 +34,7 @@ type merger struct {
 	moved    [][]int   // per source: document → document in out, -1 when dead
 	descs    []*storedDescription
 	reserved *reservation
+	postings []byte // buffer for one term
 	// out is a pointer: embedded in the merger, it would keep its sources alive, and they theirs.
 	out *Segment
 

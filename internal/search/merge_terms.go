@@ -48,7 +48,6 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 		starts:   make([]uint32, 1, terms+1),
 	}
 	var group []cursor
-	var hits []occurrence
 	for n := 0; len(h) > 0; n++ {
 		if n%4096 == 0 && stop() {
 			return false
@@ -60,11 +59,8 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 			h = m.advance(h)
 		}
 
-		if m.hasNoDead(group) {
-			out.postings = m.concatenate(out.postings, group)
-		} else if hits = m.collect(group, hits[:0]); len(hits) > 0 {
-			out.postings = appendPostings(out.postings, hits)
-		} else {
+		before := len(out.postings)
+		if out.postings = m.appendLive(out.postings, group); len(out.postings) == before {
 			continue
 		}
 		out.blob = append(out.blob, term...)
@@ -80,36 +76,36 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 	return true
 }
 
-func (m *merger) hasNoDead(group []cursor) bool {
+// appendLive appends the posting list of one term, unless it is only in dead chunks. The postings are sorted, because
+// sources are laid out in order.
+func (m *merger) appendLive(to []byte, group []cursor) []byte {
+	w, count := postingWriter{out: m.postings[:0], last: -1}, 0
 	for i := range group {
-		if m.segs[group[i].source].dead > 0 {
-			return false
-		}
-	}
-	return true
-}
+		source, chunkAt := &m.segs[group[i].source], m.chunkAt[group[i].source]
+		list := source.seg.terms.list(group[i].term)
+		p := readPostings(list)
 
-// concatenate appends the postings of one term, whose sources have no dead chunk. Only the first gap of each list
-// changes, so the rest is copied.
-func (m *merger) concatenate(to []byte, group []cursor) []byte {
-	count := 0
-	for i := range group {
-		count += postingCount(m.segs[group[i].source].seg.terms.list(group[i].term))
-	}
-
-	w := beginPostings(to, count)
-	for i := range group {
-		c := &group[i]
-		p := readPostings(m.segs[c.source].seg.terms.list(c.term))
-		p.next()
-		w.add(uint32(m.chunkAt[c.source][0])+uint32(p.chunk), p.freq)
-		w.out = append(w.out, p.data...)
-
-		if i < len(group)-1 {
+		// Without dead chunks only the first gap changes, and the rest can be copied.
+		if source.dead == 0 && p.next() {
+			w.add(uint32(chunkAt[0])+uint32(p.chunk), p.freq)
+			w.out = append(w.out, p.data...)
 			w.last += sumOfGaps(p.data)
+			count += postingCount(list)
+			continue
+		}
+
+		for p.next() {
+			if chunk := chunkAt[p.chunk]; chunk >= 0 {
+				w.add(uint32(chunk), p.freq)
+				count++
+			}
 		}
 	}
-	return w.out
+
+	if m.postings = w.out; count == 0 {
+		return to
+	}
+	return append(beginPostings(to, count).out, w.out...)
 }
 
 // sumOfGaps returns by how many chunks some postings advance a reader. It has no branch that depends on them.
@@ -126,20 +122,6 @@ func sumOfGaps(data []byte) (sum int64) {
 		shift = (shift + 7) & continues
 	}
 	return sum
-}
-
-// collect gathers the live postings of one term. They are sorted, because sources are laid out in order.
-func (m *merger) collect(group []cursor, hits []occurrence) []occurrence {
-	for _, c := range group {
-		at := m.chunkAt[c.source]
-		r := readPostings(m.segs[c.source].seg.terms.list(c.term))
-		for r.next() {
-			if to := at[r.chunk]; to >= 0 {
-				hits = append(hits, occurrence{chunk: uint32(to), freq: r.freq})
-			}
-		}
-	}
-	return hits
 }
 
 // advance moves the first cursor of the heap to its next term.

@@ -37,8 +37,7 @@ func compactForms(list forms) forms {
 // removeFrom removes the list's chunks from sorted occurrences.
 func (l *wordList) removeFrom(found []occurrence) []occurrence {
 	if l.index != nil {
-		members := l.index.members
-		return slices.DeleteFunc(found, func(o occurrence) bool { return members.advance(o.chunk, o.chunk+1) > 0 })
+		return l.index.members.removeFrom(found)
 	}
 	if len(found)*lookupCost < postingCount(l.list) {
 		return slices.DeleteFunc(found, func(o occurrence) bool { return l.frequency(o.chunk) > 0 })
@@ -72,11 +71,12 @@ func appendPostings(to []byte, found []occurrence) []byte {
 	return w.out
 }
 
-// match returns the chunks that contain all words, each with the lowest frequency of any word.
-func (s *Segment) match(words []forms) (found []occurrence) {
+// match returns the chunks that contain all words, each with the lowest frequency of any word. It leaves
+// out the chunks in except, which may be nil.
+func (s *Segment) match(words []forms, except bitmap) (found []occurrence) {
 	for i, terms := range words {
 		if i == 0 {
-			found = s.union(terms)
+			found = s.union(terms, except)
 		} else {
 			found = s.intersect(found, terms)
 		}
@@ -85,7 +85,7 @@ func (s *Segment) match(words []forms) (found []occurrence) {
 }
 
 // union merges the postings of terms, and adds the frequencies of the chunks that have several.
-func (s *Segment) union(terms forms) []occurrence {
+func (s *Segment) union(terms forms, except bitmap) []occurrence {
 	type formList struct {
 		form *analysis.Form
 		list []byte
@@ -114,7 +114,7 @@ func (s *Segment) union(terms forms) []occurrence {
 	found := make([]occurrence, 0, postings)
 	for _, l := range lists {
 		for p := readPostings(l.list); p.next(); {
-			if l.form.AppliesTo(languages.of(uint32(p.chunk))) {
+			if !except.has(uint32(p.chunk)) && l.form.AppliesTo(languages.of(uint32(p.chunk))) {
 				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
 			}
 		}

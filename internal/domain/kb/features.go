@@ -35,7 +35,6 @@ const (
 	FeatureBatchUpserts
 	FeatureChunkAnnotations
 	FeaturePagedSnapshots
-	FeatureIndexShards
 
 	FeatureRecords
 	FeatureBatchUploads
@@ -108,7 +107,6 @@ var features = [featureCount]struct {
 	FeatureBatchUpserts:     {FormatFourth, "`BatchUpsertDocuments`, and so `granary doc import`"},
 	FeatureChunkAnnotations: {FormatFourth, "links to the sections of web pages"},
 	FeaturePagedSnapshots:   {FormatFourth, ""},
-	FeatureIndexShards:      {FormatFourth, ""},
 
 	FeatureRecords:       {FormatFifth, "records with fields"},
 	FeatureBatchUploads:  {FormatFifth, "`BatchUploadDocuments`, and new origins or names in `BatchUpdateDocuments`"},
