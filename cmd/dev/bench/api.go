@@ -214,6 +214,11 @@ func (a api) awaitReady(ctx context.Context, documents int) error {
 		if n := k.GetDocumentCounts()["FAILED"]; n > 0 {
 			err = fmt.Errorf("%d documents failed", n)
 		}
-		return k.GetDocumentCounts()["READY"] >= int64(documents), err
+		return readyDocuments(k) >= documents, err
 	})
+}
+
+// readyDocuments includes those without text, which most real folders have.
+func readyDocuments(k *granaryv1.KnowledgeBase) int {
+	return int(k.GetDocumentCounts()["READY"] + k.GetDocumentCounts()["READY_EMPTY"])
 }

@@ -106,7 +106,7 @@ func joinIntoDocuments(files []string) (documents []string) {
 func (b *largeBench) row(ctx context.Context, workload, format string, args ...any) error {
 	k, err := b.server.state(ctx)
 	row(workload, fmt.Sprintf(format, args...), "–", "–", fmt.Sprintf("%d chunks in %d documents, %d distinct; %s",
-		k.GetChunkCount(), k.GetDocumentCounts()["READY"], len(b.documents), machine()))
+		k.GetChunkCount(), readyDocuments(k), len(b.documents), machine()))
 	return err
 }
 
@@ -129,7 +129,7 @@ func (b *largeBench) ingest(ctx context.Context) error {
 			return errors.Join(err, s.awaitIdle(ctx))
 		}
 
-		added := int(k.GetDocumentCounts()["READY"])
+		added := readyDocuments(k)
 		if added%(16*round) < round {
 			note("%d documents, %d chunks: %s", added, k.GetChunkCount(), costOfChildren())
 		}
@@ -251,7 +251,7 @@ func (b *largeBench) erase(ctx context.Context) error {
 
 	for _, name := range []string{"the first erasure after a start", "a later erasure"} {
 		// The document is random, because a reused store lacks those that earlier runs deleted.
-		document := rand.IntN(int(k.GetDocumentCounts()["READY"]))
+		document := rand.IntN(readyDocuments(k))
 
 		before := costOfChildren()
 		if err := errors.Join(s.remove(ctx, document), ctxtime.Sleep(ctx, 3*time.Second), s.awaitIdle(ctx)); err != nil {
