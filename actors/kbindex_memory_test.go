@@ -73,6 +73,10 @@ func TestALargeIndexStaysLoadedUntilItsMemoryIsNeeded_N2(t *testing.T) {
 		env.createFilled("small", "beta")
 
 		time.Sleep(time.Hour)
+		if s := env.grains.Stats().Indexes; s.Idle != s.Held {
+			t.Errorf("the scaling plan would count an idle index: %+v", s)
+		}
+
 		loads := env.faults.count("LoadIndex")
 		large.wantWord("alpha", "doc@1")
 		if s := env.grains.Stats().Indexes; s.Indexes != 1 || env.faults.count("LoadIndex") > loads {

@@ -242,6 +242,45 @@ func TestAFewLongDocumentsAreShardedAndSurviveAnErasure_N5_P17(t *testing.T) {
 	})
 }
 
+func TestAShardIsRewrittenWhenItsLongDocumentBecomesShort_N5(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{largeIndex: 16}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.version("doc", page("walrus", 80))
+		if time.Sleep(20 * time.Second); env.shardsWith("walrus") != 1 {
+			t.Fatal("the index has no shard")
+		}
+
+		c.version("doc", "withdrawn")
+		if env.restart(); env.shardsWith("walrus") > 0 {
+			t.Error("the shard keeps the replaced version")
+		}
+	})
+}
+
+// Re-encryption removes shards, and a large index may not be loaded again for months.
+func TestAnIdleIndexReplacesShardsThatWereRemoved_N2(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: time.Minute}, func(t *testing.T, env *testEnv) {
+		var fence storeapi.Fence
+		env.faults.on("Append", func(o op, do func() error) error {
+			if o.fence.Identity == identity("notes") {
+				fence = o.fence
+			}
+			return do()
+		})
+
+		c := env.createKB("notes")
+		c.version("doc", page("walrus", 40))
+		time.Sleep(20 * time.Second)
+		c.do(env.store.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Remove: env.shardHeads()}))
+
+		if time.Sleep(10 * time.Minute); env.shardsWith("walrus") != 1 {
+			t.Error("the shard is still missing")
+		}
+	})
+}
+
 func TestALargeSnapshotIsWrittenUntilTheUpgradeEndsAndThenReplaced_N5(t *testing.T) {
 	t.Parallel()
 	opts := envOptions{children: 4, slots: 8, largeIndex: 16, format: kb.FormatFourth}

@@ -3,6 +3,7 @@ package kbindex
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -23,6 +24,7 @@ const (
 // backfillState tracks the rescoring backfill of an index.
 type backfillState struct {
 	running bool
+	failed  atomic.Bool
 	rerun   bool     // the index has changed since the running pass began
 	skipped sync.Map // attempts with no text that the rescoring model supports
 }
@@ -83,6 +85,7 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
 			if ctx.Err() == nil && !b.ix.IsRetired() {
+				b.ix.backfill.failed.Store(true)
 				b.m.core.Log().Warn("failed to embed a document with the rescoring model",
 					"document", d.ID, "error", err)
 			}

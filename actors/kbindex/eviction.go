@@ -23,10 +23,16 @@ func (m *Manager) StaysLoaded() bool {
 	return canBeEvicted && ix != nil && ix.ready && ix.engine.View().Chunks() >= m.cfg.largeIndex()
 }
 
-// Trim frees all indexes but the serving one.
+// Trim frees all indexes but the serving one, which must be ready. It also retries failed background work, as the next
+// load would.
 func (m *Manager) Trim() {
 	m.dropStandby()
 	m.dropAllOverlays()
+
+	m.startRenewal(m.serving)
+	if m.serving.backfill.failed.Swap(false) {
+		m.startBackfill()
+	}
 }
 
 // requestEviction asks the manager to free an index because the node needs its memory. It is safe on any

@@ -79,10 +79,17 @@ func (m *Manager) Save(done func()) { m.saveWithin(saveTimeout, done) }
 
 func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 	ix := m.serving
-	if ix == nil || !ix.ready || ix.changes == 0 || m.Saving() || !m.core.Owned() {
+	if ix == nil || !ix.ready || m.Saving() || !m.core.Owned() {
 		done()
 		return
 	}
+
+	// Even an unchanged index checks its shards, because re-encryption may have removed them since its load.
+	if isSharded := ix.shards.inUse && m.usesShards(ix); ix.changes == 0 && !isSharded {
+		done()
+		return
+	}
+
 	s := &saveJob{
 		ix:       ix,
 		purge:    m.snapshots.needsPurge || m.host.Erasing(),

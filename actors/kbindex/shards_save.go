@@ -110,7 +110,7 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 	for len(dirty) > 0 {
 		part, lacking := w.rangeAround(dirty[0])
 		n, _ := slices.BinarySearch(dirty, part.last+1)
-		if stale := max(w.chunksOf(dirty[:n]), lacking); stale*staleShare < part.chunks {
+		if stale := max(w.chunksOf(dirty[:n]), lacking, w.surplus(part)); stale*staleShare < part.chunks {
 			left = append(left, dirty[:n]...)
 		} else if next, err := w.writeRange(ctx, w.withoutUnfinished(part)); err != nil {
 			written, _ := slices.BinarySearch(dirty, next)
@@ -127,6 +127,18 @@ func (w *shardWriter) chunksOf(created []int64) (chunks int) {
 		chunks += max(1, shardedChunks(w.docs.At(seq)))
 	}
 	return chunks
+}
+
+// surplus returns how many more chunks a shard has than its documents, after long ones were replaced by short ones.
+func (w *shardWriter) surplus(s storedShard) int {
+	if s.chunks == s.documents { // spares many records the scan
+		return 0
+	}
+
+	for d := range w.docs.Between(s.first, s.last).Scan {
+		s.chunks -= shardedChunks(d)
+	}
+	return s.chunks
 }
 
 // gaps returns the first document of each range that has no shard, for instance after a mass erasure or re-encryption.
@@ -182,7 +194,7 @@ func (w *shardWriter) withoutUnfinished(part storedShard) storedShard {
 
 	finished, omitted := part, 0
 	for d := range w.docs.Between(part.first, part.last).Scan {
-		if finished.last == openEnd && (!retrieval.IsSearchable(d) || !d.Live.Embedded) {
+		if finished.last == openEnd && d.State.Pending() {
 			finished.last = d.CreatedSeq - 1
 		}
 		if finished.last != openEnd {

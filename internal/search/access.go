@@ -1,7 +1,9 @@
 package search
 
 import (
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -37,6 +39,7 @@ type segmentAccess struct {
 	mu      sync.Mutex
 	classes *documentClasses // nil until a search has known all documents
 	masks   map[string]*mask // by Reader.Key
+	charged *atomic.Int64    // bytes
 }
 
 type documentClasses struct {
@@ -132,8 +135,22 @@ func (a *segmentAccess) maskFor(s *segView, r Reader) *mask {
 		delete(a.masks, key)
 	}
 	a.masks[r.Key] = m
-	s.seg.browse.maskBytes.Store(int64(len(a.masks) * 8 * (len(m.deadDocs) + len(m.deadChunks))))
+	a.charge(s.seg, int64(len(a.masks)*8*(len(m.deadDocs)+len(m.deadChunks))))
 	return m
+}
+
+// charge counts the masks towards the memory of their segment, for as long as their cache lives. The caller holds mu.
+func (a *segmentAccess) charge(s *Segment, bytes int64) {
+	if a.charged == nil {
+		a.charged = new(atomic.Int64)
+		browse := weak.Make(s.browse)
+		runtime.AddCleanup(a, func(charged *atomic.Int64) {
+			if b := browse.Value(); b != nil {
+				b.maskBytes.Add(-charged.Load())
+			}
+		}, a.charged)
+	}
+	s.browse.maskBytes.Add(bytes - a.charged.Swap(bytes))
 }
 
 // classify looks up the rule of each document. complete is false if a live document is unknown, which happens

@@ -39,7 +39,10 @@ func (v *View) hasDoubtfulLanguages() bool {
 // matchWithoutEnglishStems returns those chunks with any of some forms that may lack English stems.
 func (s *Segment) matchWithoutEnglishStems(word forms, except bitmap) []occurrence {
 	if s.records > 0 {
-		return slices.DeleteFunc(s.union(word, except), func(o occurrence) bool { return !s.mayLackEnglishStems(o.chunk) })
+		return slices.DeleteFunc(
+			s.union(word, except),
+			func(o occurrence) bool { return !s.mayLackEnglishStems(o.chunk) },
+		)
 	}
 
 	// Few long documents have no language, so most postings need not be read.

@@ -61,6 +61,7 @@ func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
 type MemoryStats struct {
 	Limit     int64 // bytes
 	Held      int64 // bytes in memory
+	Idle      int64 // the part of Held that has not been used for five minutes
 	OnDisk    int64 // bytes of vectors in files
 	Indexes   int64
 	Evictions int64 // indexes evicted to free memory
@@ -72,18 +73,29 @@ type MemoryStats struct {
 // IsThrashing reports whether the indexes that are in use keep evicting each other.
 func (s MemoryStats) IsThrashing() bool { return s.RecentReloads >= thrashingReloads }
 
+// longIdle is the time after which a small index is unloaded by default.
+const longIdle = 5 * time.Minute
+
 // Stats reads the counters.
 func (m *Memory) Stats() MemoryStats {
 	if m == nil {
 		return MemoryStats{}
 	}
-	indexes := len(m.residents())
+
+	indexes, idle := m.residents(), int64(0)
+	for _, r := range indexes {
+		if r.idle >= longIdle {
+			idle += r.usage.held.Load()
+		}
+	}
+
 	reloads, recent := m.history.countReloads()
 	return MemoryStats{
 		Limit:     m.limit,
 		Held:      m.held.Load(),
+		Idle:      idle,
 		OnDisk:    m.disk.Bytes(),
-		Indexes:   int64(indexes),
+		Indexes:   int64(len(indexes)),
 		Evictions: m.evictions.Load(),
 
 		Reloads:       reloads,

@@ -116,7 +116,11 @@ func (s *segmentScores) best(ctx context.Context, allowed bitmap, limit int, flo
 
 // contenders returns the chunks that the unread words could lift into the top, and a lower bound of the
 // top scores. It returns false if a chunk without a score could get there, or if reading on seems faster.
-func (s *segmentScores) contenders(allowed bitmap, limit int, floor float32) (_ []scoredChunk, raised float32, ok bool) {
+func (s *segmentScores) contenders(
+	allowed bitmap,
+	limit int,
+	floor float32,
+) (_ []scoredChunk, raised float32, ok bool) {
 	const (
 		perBlock         = 2 // contenders to expect in a block that has one
 		blocksPerPosting = 4 // that can be checked in the time of reading one

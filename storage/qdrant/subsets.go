@@ -30,7 +30,9 @@ func (s *spaceSearch) subsets() []subset {
 	q := &s.query
 	if q.Except || len(q.Attempts)+len(q.Points) == 0 {
 		filter := scopeFilter(s.scope)
-		filter.MustNot = s.attemptConditions(q.Attempts)
+
+		// A deny list only saves results, because the caller checks each. So one that is too long can be cut.
+		filter.MustNot = s.attemptConditions(q.Attempts[:min(len(q.Attempts), s.idsPerFilter())])
 		return []subset{{filter: filter, exact: s.isSmall(q.Matches) || s.isSparse(q.Matches)}}
 	}
 	return slices.Concat(s.attemptSubsets(), s.pointSubsets())
@@ -67,7 +69,10 @@ func (s *spaceSearch) pointSubsets() (subsets []subset) {
 		for batch := range slices.Chunk(ids, s.settings.maxConditionIDs) {
 			conditions = append(conditions, qd.NewHasID(batch...))
 		}
-		subsets = append(subsets, subset{filter: s.anyOf(conditions), exact: s.isSmall(len(ids)) || s.isSparse(len(ids))})
+		subsets = append(
+			subsets,
+			subset{filter: s.anyOf(conditions), exact: s.isSmall(len(ids)) || s.isSparse(len(ids))},
+		)
 	}
 	return subsets
 }

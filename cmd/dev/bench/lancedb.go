@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
 	"unicode"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -187,7 +186,11 @@ func (b *lanceBench) report(c contest, chunks int, ours, theirs []time.Duration)
 		compared, ratio := "–", "–"
 		if len(theirs) > 0 {
 			compared = c.peer + ": " + ms(of(theirs)) + " CPU"
-			ratio = fmt.Sprintf("%s its searches per CPU-second (goal %d when warm)", times(of(theirs), of(ours)), c.wanted)
+			ratio = fmt.Sprintf(
+				"%s its searches per CPU-second (goal %d when warm)",
+				times(of(theirs), of(ours)),
+				c.wanted,
+			)
 		}
 		row(fmt.Sprintf("%s: %s search of %d chunks of documentation, %s", c.goal, modeNames[c.mode], chunks, what),
 			ms(of(ours))+" CPU", compared, ratio,

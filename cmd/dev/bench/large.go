@@ -207,7 +207,12 @@ func (b *largeBench) search(ctx context.Context, caller api, mode granaryv1.Sear
 }
 
 // measureSearches sends one search at a time. The callers take turns.
-func (b *largeBench) measureSearches(ctx context.Context, name string, mode granaryv1.SearchMode, callers ...api) error {
+func (b *largeBench) measureSearches(
+	ctx context.Context,
+	name string,
+	mode granaryv1.SearchMode,
+	callers ...api,
+) error {
 	sent := 0
 	load, err := underLoad(1, b.questions, b.server.cpu, func() error {
 		sent++
@@ -254,7 +259,11 @@ func (b *largeBench) erase(ctx context.Context) error {
 		document := rand.IntN(readyDocuments(k))
 
 		before := costOfChildren()
-		if err := errors.Join(s.remove(ctx, document), ctxtime.Sleep(ctx, 3*time.Second), s.awaitIdle(ctx)); err != nil {
+		if err := errors.Join(
+			s.remove(ctx, document),
+			ctxtime.Sleep(ctx, 3*time.Second),
+			s.awaitIdle(ctx),
+		); err != nil {
 			return err
 		}
 		if err := b.row(ctx, "P17: "+name, "%s", costOfChildren().since(before)); err != nil {

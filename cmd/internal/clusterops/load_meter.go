@@ -74,7 +74,9 @@ func (w *LoadMeter) sample(now time.Time) {
 
 // report returns the node's load for its status.
 func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
-	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
+	// Idle indexes give way when their memory is needed, so they must not keep a cluster from shrinking.
+	needed := max(0, liveHeap()-float64(s.Indexes.Idle))
+	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: needed / w.memory}
 
 	// A scan that waits for the OCR service has no slot, but removing its worker would lose its pages.
 	out.SlotUse = min(1, float64(max(s.Slots.InUse, s.Steps.Serving))/float64(cores.Count()))
