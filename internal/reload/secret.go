@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"unicode"
 )
 
 // Secret is a key or a password. Printing it does not show the value. The zero value is empty.
@@ -20,12 +21,18 @@ func (s Secret) Current() string {
 // Fixed adds a secret that cannot change, such as one from the environment.
 func (s *Set) Fixed(value string) Secret { return s.addSecret(func() string { return value }) }
 
-// ReadSecret adds the secret in a file, without surrounding white space. accept may reject a change, and may be nil.
+// ReadSecretFile returns a file's text without surrounding white space, or the byte order mark that some editors add.
+func ReadSecretFile(name string) (string, error) {
+	data, err := os.ReadFile(name)
+	return strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")), err
+}
+
+// ReadSecret adds the secret in a file. accept may reject a change. If it is nil, a change must not introduce control
+// characters, such as a second line.
 func (s *Set) ReadSecret(name string, accept func(previous, next string) error) (Secret, error) {
 	var previous string
 	read := func() (string, error) {
-		data, err := os.ReadFile(name)
-		next := strings.TrimSpace(string(data))
+		next, err := ReadSecretFile(name)
 
 		switch {
 		case err != nil || previous == "":
@@ -33,6 +40,8 @@ func (s *Set) ReadSecret(name string, accept func(previous, next string) error) 
 			err = errors.New("the file is empty")
 		case accept != nil:
 			err = accept(previous, next)
+		case strings.ContainsFunc(next, unicode.IsControl) && !strings.ContainsFunc(previous, unicode.IsControl):
+			err = errors.New("the file has more than one line, or a control character")
 		}
 		if err != nil {
 			return "", err

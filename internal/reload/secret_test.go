@@ -63,3 +63,30 @@ func TestASecretFollowsItsFileAndKeepsTheLastValidValue_H4(t *testing.T) {
 		t.Errorf("the secret is shown: %s", text)
 	}
 }
+
+func TestAChangeMustNotIntroduceControlCharacters_H4(t *testing.T) {
+	for _, c := range []struct {
+		first, next, want string
+		accept            func(_, _ string) error
+	}{
+		{"old", "new\nline", "old", nil},
+		{"old", "new\x00", "old", nil},
+		{"old", "\ufeffnew\r\n", "new", nil},
+		{"a\tb", "new\tkey", "new\tkey", nil},
+		{"a=1", "a=1\nb=2", "a=1\nb=2", func(_, _ string) error { return nil }},
+	} {
+		file := filepath.Join(t.TempDir(), "key")
+		if err := os.WriteFile(file, []byte(c.first), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		var set Set
+		secret, err := set.ReadSecret(file, c.accept)
+		if err := errors.Join(err, os.WriteFile(file, []byte(c.next), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got := secret.Current(); got != c.want || set.Refused() != (c.want == c.first) {
+			t.Errorf("from %q to %q: got %q, refused %v", c.first, c.next, got, set.Refused())
+		}
+	}
+}
