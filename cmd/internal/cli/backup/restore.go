@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/reload"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
@@ -63,6 +64,8 @@ type restoreOptions struct {
 	key            *keyFlags
 	keys           *sealed.BackupKeyring // nil if no key is given
 	data, store    string
+	storeFile      string
+	passwordFile   string
 	tenant, kb, as string
 	bringBack      []string
 	ledger         string
@@ -95,6 +98,10 @@ backup in FILE's folder, and you decide whether to repeat them with "granary bac
 	o := &restoreOptions{key: addKeyFlags(cmd)}
 	f := cmd.Flags()
 	f.StringVar(&o.store, "store", "", "URL of the empty PostgreSQL database to restore into (default: $GRANARY_STORE)")
+	f.StringVar(&o.storeFile, "store-file", "",
+		"file with that URL; overrides $GRANARY_STORE (default: $GRANARY_STORE_FILE)")
+	f.StringVar(&o.passwordFile, "store-password-file", "",
+		"file with the database's password, which replaces the URL's")
 	f.StringVar(&o.tenant, "tenant", "", "restore only this tenant, or look for --kb in it")
 	f.StringVar(&o.kb, "kb", "", "restore only this knowledge base")
 	f.StringVar(&o.as, "as", "",
@@ -118,6 +125,9 @@ backup in FILE's folder, and you decide whether to repeat them with "granary bac
 				return backupFailure(restoreAll(ctx, a, out, o))
 			})(cmd, args)
 		}
+		if o.storeFile != "" || o.passwordFile != "" {
+			return cmdutil.Usagef("--store-file and --store-password-file cannot be combined with --tenant or --kb")
+		}
 		if o.dryRun || o.ledger != "" {
 			return cmdutil.Usagef("--dry-run and --ledger are for a full restore, without --tenant and --kb")
 		}
@@ -140,10 +150,37 @@ func (o *restoreOptions) open(env cmdutil.Env, name string) (err error) {
 	return backupFailure(err)
 }
 
-func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
-	if o.data == "" && !o.dryRun {
-		o.store = cmp.Or(o.store, env.Getenv("GRANARY_STORE"))
+// readStore finds the database's URL and password, with the same precedence as the server.
+func (o *restoreOptions) readStore(env cmdutil.Env) (database postgres.Config, err error) {
+	file := o.storeFile
+	switch {
+	case o.store != "":
+		file = ""
+	case o.data == "" && !o.dryRun:
+		o.store, file = env.Getenv("GRANARY_STORE"), cmp.Or(file, env.Getenv("GRANARY_STORE_FILE"))
 	}
+
+	if file != "" {
+		if o.store, err = reload.ReadSecretFile(file); err != nil {
+			return database, fmt.Errorf("read the database's URL: %w", err)
+		}
+		if o.store == "" {
+			return database, fmt.Errorf("read the database's URL: %s is empty", file)
+		}
+	}
+	database.URL = postgres.Secret(o.store)
+
+	if o.passwordFile != "" {
+		password, err := reload.ReadSecretFile(o.passwordFile)
+		if err != nil {
+			return database, fmt.Errorf("--store-password-file: %w", err)
+		}
+		database.Login = func() (postgres.Secret, postgres.Secret) { return "", postgres.Secret(password) }
+	}
+	return database, nil
+}
+
+func (o *restoreOptions) checkForFullRestore() error {
 	switch {
 	case len(o.bringBack) > 0:
 		return cmdutil.Usagef("--bring-back requires --tenant or --kb")
@@ -163,12 +200,14 @@ func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
 
 // restoreAll restores into an empty store.
 func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *restoreOptions) error {
-	err := o.checkForFullRestore(a.Env)
+	database, err := o.readStore(a.Env)
+	if err == nil {
+		err = o.checkForFullRestore()
+	}
 	if err != nil {
 		return err
 	}
 
-	database := postgres.Config{URL: postgres.Secret(o.store)}
 	if o.data != "" {
 		err = embedded.CheckEmpty(o.data)
 	} else if o.store != "" {
