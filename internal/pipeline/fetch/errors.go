@@ -32,8 +32,8 @@ const (
 
 // These end the message of a refusal with the setting that allows the address.
 const (
-	allowLoopback = "; to reach the server's own machine, start it with --allow-loopback (fetch.allow_loopback), " +
-		"or with --allow-address HOST:PORT for one service"
+	allowLoopback = "; to reach one service on the server's own machine, start the server with --allow-address HOST:PORT, " +
+		"or with --allow-loopback (fetch.allow_loopback) for all of them"
 	allowNetwork = "; an operator can allow one service with fetch.allow_addresses, or a private network with fetch.allow_networks"
 	allowPort    = allowNetwork + ", and a port with fetch.ports"
 	allowAnyHost = allowNetwork + ", and the server's own machine with --allow-loopback"

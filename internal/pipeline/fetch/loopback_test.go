@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,11 +23,12 @@ func TestM6_OneErrorNamesTheFlagThatAllowsALocalSite(t *testing.T) {
 	t.Cleanup(site.Close)
 	port := site.Listener.Addr().(*net.TCPAddr).AddrPort().Port()
 
+	saferFirst := regexp.MustCompile("allow.address.*--allow-loopback")
 	for _, address := range []string{site.URL, strings.Replace(site.URL, "127.0.0.1", "localhost", 1)} {
 		for _, ports := range [][]uint16{nil, {port}} {
 			f, _ := fetch.Recorded(t, fetch.Config{Ports: ports})
 			_, err := f.Fetch(t.Context(), address, io.Discard)
-			if err == nil || !strings.Contains(err.Error(), "--allow-loopback") {
+			if err == nil || !saferFirst.MatchString(err.Error()) {
 				t.Errorf("%s with the ports %v: %v", address, ports, err)
 			}
 		}
