@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/client/backoff"
+	"granary.dev/granary/client/documents"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -76,8 +77,7 @@ func (k *KB) waitFor(ctx context.Context, w *waiting, documents []*granaryv1.Doc
 		if err != nil {
 			return err
 		}
-		e := message.GetEvent()
-		w.settle(e.GetDocument(), e.GetVersion(), e.GetState(), e.GetError())
+		w.handleEvent(message.GetEvent())
 		if len(w.left) == 0 {
 			break
 		}
@@ -90,6 +90,14 @@ type waiting struct {
 	left   map[string]*granaryv1.Document
 	failed []error
 	empty  []string // documents without text, which may be archives
+}
+
+func (w *waiting) handleEvent(e *granaryv1.Event) {
+	version := e.GetVersion()
+	if d := w.left[e.GetDocument()]; documents.IsDeletion(e, d.GetCreateTime().AsTime()) {
+		version = d.GetVersion()
+	}
+	w.settle(e.GetDocument(), version, e.GetState(), e.GetError())
 }
 
 func (w *waiting) settle(name string, version int64, state granaryv1.DocumentState, why *granaryv1.DocumentError) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"time"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -57,6 +58,12 @@ func (c Calls) Reread(ctx context.Context, kb string, known []*granaryv1.Documen
 		current = append(current, res.GetDocument())
 	}
 	return current, nil
+}
+
+// IsDeletion reports whether an event deletes the document that was created at the given time. A deletion has no
+// version, so only its time tells it from that of an earlier document with the same name.
+func IsDeletion(e *granaryv1.Event, created time.Time) bool {
+	return e.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING && !e.GetTime().AsTime().Before(created)
 }
 
 // ListMembers returns the members of those of the named documents that are archives, without deleted ones.

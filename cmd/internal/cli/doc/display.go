@@ -104,7 +104,9 @@ func (d *display) ended(name string, e versionStatus) {
 	if !resource.Succeeded(e.state) {
 		d.bad++
 		text := output.ErrorText(e.err)
-		if text == "" {
+		if e.state == granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
+			text = "the document was deleted"
+		} else if text == "" {
 			text = "processing ended in state " + output.Enum(e.state)
 		}
 		_, _ = fmt.Fprintf(d.out.Err, "failed       %s: %s\n", output.OneLine(name), output.OneLine(text))

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/client/documents"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
@@ -50,6 +51,7 @@ type waiter struct {
 type expected struct {
 	name    string // display name
 	sha256  string
+	created time.Time
 	version int64
 	next    bool // this command created a new version of an existing document
 }
@@ -145,6 +147,7 @@ func (w *waiter) expect(name string, added addition) {
 	w.pending[doc.GetName()] = expected{
 		name:    name,
 		sha256:  doc.GetSha256(),
+		created: doc.GetCreateTime().AsTime(),
 		version: doc.GetVersion(),
 		next:    !added.duplicate && doc.GetVersion() > 1,
 	}
@@ -176,7 +179,8 @@ func (w *waiter) handleEvent(msg *granaryv1.WatchEventsResponse) {
 	}
 
 	// An event may arrive before the response to the call that caused it.
-	if old := w.last[e.GetDocument()]; old.GetEvent().GetVersion() <= e.GetVersion() {
+	isDeletion := e.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING
+	if old := w.last[e.GetDocument()]; isDeletion || old.GetEvent().GetVersion() <= e.GetVersion() {
 		w.last[e.GetDocument()] = msg
 	}
 
@@ -195,11 +199,12 @@ func (w *waiter) reportRetry(err *granaryv1.DocumentError) {
 	}
 }
 
-// settle stops waiting for doc if e is a terminal state of the expected version or a later one. The caller holds
-// w.mu.
+// settle stops waiting for doc if e is a terminal state of the expected version or a later one, or its deletion.
+// The caller holds w.mu.
 func (w *waiter) settle(doc string, e versionStatus) {
 	want, ok := w.pending[doc]
-	if !ok || e.version < want.version || !resource.IsTerminal(e.state) {
+	applies := e.version >= want.version || documents.IsDeletion(e.msg.GetEvent(), want.created)
+	if !ok || !applies || !resource.IsTerminal(e.state) {
 		return
 	}
 
