@@ -21,8 +21,11 @@ const auditStopTimeout = 5 * time.Second
 func (c *Completed) checkAudit() error {
 	for _, s := range c.TrustedProxies {
 		p, err := netip.ParsePrefix(s)
-		if err != nil {
-			return configErrorf("trusted_proxies: %w", err)
+		if address, addressErr := netip.ParseAddr(s); addressErr == nil {
+			address = address.Unmap()
+			p = netip.PrefixFrom(address, address.BitLen())
+		} else if err != nil {
+			return configErrorf("trusted_proxies: %q must be an IP address, or a range such as 10.0.0.0/24", s)
 		}
 		c.proxies = append(c.proxies, p)
 	}

@@ -25,3 +25,15 @@ func TestSettingsOfTheAuditThatMeanNothingAreRefused_I1(t *testing.T) {
 		}
 	}
 }
+
+func TestATrustedProxyIsAnAddressOrARange_H1(t *testing.T) {
+	for text, want := range map[string]string{
+		"10.0.0.1": "10.0.0.1/32", "fd00::1": "fd00::1/128", "10.0.0.0/8": "10.0.0.0/8", "proxy": "",
+	} {
+		var c Completed
+		c.TrustedProxies = []string{text}
+		if err := c.checkAudit(); (err != nil) != (want == "") || err == nil && c.proxies[0].String() != want {
+			t.Errorf("%s: got %v, %v", text, c.proxies, err)
+		}
+	}
+}

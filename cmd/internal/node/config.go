@@ -84,7 +84,7 @@ type Config struct {
 	PublicURL string `yaml:"public_url"`
 	// AllowedOrigins are web origins whose pages may call the API.
 	AllowedOrigins []string `yaml:"allowed_origins"`
-	// TrustedProxies are address ranges (CIDR) of proxies whose X-Forwarded-For header is trusted to name the
+	// TrustedProxies are addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted to name the
 	// client. Default: none.
 	TrustedProxies []string            `yaml:"trusted_proxies"`
 	Auth           AuthConfig          `yaml:"auth"`

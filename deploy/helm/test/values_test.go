@@ -2,6 +2,7 @@ package chart
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -27,6 +28,9 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 		"postgres: {enabled: false, existingSecret: own}":                     {[]string{"blocks your database"}, nil},
 		"hosts: {env: [{name: GRANARY_STORE, value: a}, {name: GRANARY_REDIS_PASSWORD, value: b}]}": {
 			[]string{"key: redis-password}", "api_key_file"}, []string{"GRANARY_STORE_FILE", "password_file"}},
+		"postgres: {enabled: false}": {[]string{"need the Secret granary-postgres-app"}, nil},
+		"{image: {tag: 1-complete}, autoscaler: {enabled: true}}": {
+			[]string{"granary:1-complete", "granary-autoscaler:1\n"}, []string{"need the Secret"}},
 		"workers: {enabled: true}": {[]string{`max_connections: "1200"`}, []string{warning}},
 		"{autoscaler: {enabled: true}, workers: {enabled: true}}": {
 			[]string{`max_connections: "1600"`, "shared_buffers: 256MB"}, []string{warning}},
@@ -71,6 +75,17 @@ func TestWorkersAreOptionalAndCanBeAutoscaled_H1(t *testing.T) {
 			if strings.Contains(all.String(), text) != isEnabled {
 				t.Errorf("workers.enabled is %t, but the presence of %q is not", isEnabled, text)
 			}
+		}
+	}
+}
+
+func TestAnExtraVolumeNeedsAnUnusedName_H1(t *testing.T) {
+	for name, isTaken := range map[string]bool{"data": true, "keys": true, "tls": false} {
+		helm := exec.CommandContext(t.Context(), tool(t, "helm"), "template", "granary", chart,
+			"--namespace", namespace, "--set", "extraVolumes[0].name="+name)
+		out, err := helm.CombinedOutput()
+		if (err != nil) != isTaken || strings.Contains(string(out), "choose another name") != isTaken {
+			t.Errorf("%s: %v: %.300s", name, err, out)
 		}
 	}
 }

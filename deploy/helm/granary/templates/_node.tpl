@@ -179,6 +179,15 @@ spec:
         secretName: {{ include "granary.store" $ }}
         defaultMode: 0440
         items: [{key: {{ $.Values.postgres.existingSecretKey | quote }}, path: url}]
+    {{- $taken := dict "config" true "keys" true "nodes" true "store" true "data" true "ca" $hasCA
+      "tls" $.Values.tls.secretName "bucket" (include "granary.hasBucketKeys" $) }}
+    {{- range $.Values.extraVolumes }}
+    {{- $extra := toString .name }}
+    {{- if get $taken $extra }}
+    {{- fail (printf "extraVolumes: the pod already has a volume named %q; choose another name" $extra) }}
+    {{- end }}
+    {{- $_ := set $taken $extra true }}
+    {{- end }}
     {{- with $.Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -33,7 +33,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: autoscaler
-          image: {{ .image }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}
+          image: {{ .image }}:{{ $.Values.image.tag | default $.Chart.AppVersion | toString | trimSuffix "-complete" }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           args:
             - --server={{ .server | default (printf "%s://%s:%v" $scheme $name $.Values.service.port) }}
