@@ -261,7 +261,8 @@ func TestAShardIsRewrittenWhenItsLongDocumentBecomesShort_N5(t *testing.T) {
 // Re-encryption removes shards, and a large index may not be loaded again for months.
 func TestAnIdleIndexReplacesShardsThatWereRemoved_N2(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: time.Minute}, func(t *testing.T, env *testEnv) {
+	opts := envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: time.Minute}
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
 		var fence storeapi.Fence
 		env.faults.on("Append", func(o op, do func() error) error {
 			if o.fence.Identity == identity("notes") {

@@ -227,13 +227,15 @@ func (k *keywordSearch) addPhraseMatches(words []scoredChunk) []scoredChunk {
 func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
 	with := newBitmap(chunks)
 	for _, l := range t.lists {
-		if l.seg == seg && l.members != nil {
+		switch {
+		case l.seg != seg:
+		case l.members != nil:
 			with.add(l.members)
-		} else if l.seg == seg && l.index != nil {
+		case l.index != nil:
 			for i, at := range l.index.members.at {
 				with[at] |= l.index.members.words[i]
 			}
-		} else if l.seg == seg {
+		default:
 			for p := readPostings(l.list); p.next(); {
 				with.set(uint32(p.chunk))
 			}

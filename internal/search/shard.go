@@ -237,7 +237,7 @@ func (v *View) ChunksOfDocumentsOver(limit int) (n int) {
 	for i := range v.segs {
 		s := &v.segs[i]
 		for doc := range uint32(len(s.seg.docs)) {
-			if chunks := int(s.seg.chunksOf(doc)); chunks > limit && !s.deadDocs.has(doc) {
+			if chunks := s.seg.chunksOf(doc); chunks > limit && !s.deadDocs.has(doc) {
 				n += chunks
 			}
 		}

@@ -19,7 +19,7 @@ import (
 // lanceBench compares hybrid search over real documentation with LanceDB's (P11), and keyword search with
 // Tantivy's (P22). All get the same chunks, vectors and queries, and take turns.
 type lanceBench struct {
-	docs, python              string
+	docs, python, index       string
 	chunks, questions, rounds int
 
 	server *server
@@ -33,6 +33,7 @@ func lanceMode(fs *flag.FlagSet) measurement {
 	b := new(lanceBench)
 	fs.StringVar(&b.docs, "docs", "", "a folder of Markdown files")
 	fs.StringVar(&b.python, "python", "", pythonUsage)
+	fs.StringVar(&b.index, "lancedb-index", indexHNSW, "LanceDB's vector index: "+indexHNSW+" or "+indexIVF)
 	fs.IntVar(&b.chunks, "chunks", 29_000, "files are added until there are this many chunks")
 	intVar(fs, &b.questions, "questions", 250, 1, "in each round")
 	intVar(fs, &b.rounds, "rounds", 5, 1, "after one that warms up")
@@ -41,6 +42,7 @@ func lanceMode(fs *flag.FlagSet) measurement {
 		if err := b.ingest(ctx); err != nil {
 			return err
 		}
+		note("%d chunks are imported.", len(b.embedded()))
 		return b.compare(ctx, e)
 	}
 }
@@ -113,7 +115,7 @@ func (b *lanceBench) compare(ctx context.Context, e *env) error {
 			goal:   "P11",
 			peer:   "LanceDB",
 			mode:   hybridMode,
-			load:   []peerRequest{add, {Action: "index_text"}, {Action: "index_vectors", Index: indexHNSW}},
+			load:   []peerRequest{add, {Action: "index_text"}, {Action: "index_vectors", Index: b.index}},
 			wanted: 4,
 		},
 		{goal: "P22", peer: "Tantivy", mode: keywordMode, load: []peerRequest{add}, wanted: 1},

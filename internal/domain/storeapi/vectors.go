@@ -44,7 +44,7 @@ type NearestQuery struct {
 	Limit   int           // maximum number of points per space
 	// Attempts and Points restrict the search to these attempts and these points of others. They may have any
 	// length, and if both are empty, there is no restriction. With Except, the attempts are excluded instead:
-	// they are then a thousand at most, and Points is empty.
+	// they are then a thousand at most, and Points is empty. A store may exclude only some of them.
 	Attempts []string
 	Points   []PointRef
 	Except   bool
