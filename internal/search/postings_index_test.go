@@ -83,7 +83,7 @@ func TestTheHighestShareCoversEachChunk_C5(t *testing.T) {
 	}
 }
 
-func TestSeveralCoresFindTheSameChunks_P23(t *testing.T) {
+func TestSeveralCoresFindTheSameChunks_N8(t *testing.T) {
 	turn, err := fair.New(fair.Config{Slots: 4}).Take(t.Context(), "acme")
 	if err != nil {
 		t.Fatal(err)
