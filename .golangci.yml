@@ -324,7 +324,7 @@ linters:
           files: ["**/cmd/internal/cli/backup/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/storeapi,
-            granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres,
+            granary.dev/granary/internal/reload, granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres,
             granary.dev/granary/cmd/internal/storeops, granary.dev/granary/cmd/internal/cli/cmdutil, granary.dev/granary/cmd/internal/cli/output, granary.dev/granary/cmd/internal/cli/resource]
           deny:
             - {pkg: granary.dev/granary, desc: "the backup commands use the public API and the stores only"}
