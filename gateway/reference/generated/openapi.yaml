@@ -12661,7 +12661,7 @@ components:
           minimum: 0
           maximum: 1000
         valuePrefix:
-          description: Returns only values that start with this text, ignoring case.
+          description: Returns only values that have this text at the start of any word, ignoring case and accents.
           type: string
           maxLength: 256
         ranges:
@@ -15802,7 +15802,7 @@ components:
             At most 8 KiB in UTF-8.
           type: string
         valuePrefix:
-          description: Returns only values that start with this text, ignoring case.
+          description: Returns only values that have this text at the start of any word, ignoring case and accents.
           type: string
           maxLength: 256
         asUser:
@@ -19254,6 +19254,16 @@ components:
           description: |-
             Which documents match the query of a results page. Default: ALL_WORDS. If no document has all
             words, ANY_WORD in keyword mode and BEST_HITS in hybrid mode. In vector mode: BEST_HITS.
+        fields:
+          description: |-
+            Returns only these fields of each hit, besides document and score. An item is the name of a field
+            of Hit, such as title, or record.KEY, metadata.KEY or typedMetadata.KEY. The response then has
+            applied only with explain. Default: all fields.
+          type: array
+          items:
+            type: string
+            maxLength: 256
+          maxItems: 128
     SearchResponse:
       type: object
       properties:

@@ -365,7 +365,7 @@ type ListFacetsRequest struct {
 	// Counts only the documents that match this query, as on a results page. With words or
 	// max_documents, those of its 100 best hits. Default: all searchable documents.
 	Query string `protobuf:"bytes,5,opt,name=query,proto3" json:"query,omitempty"`
-	// Returns only values that start with this text, ignoring case.
+	// Returns only values that have this text at the start of any word, ignoring case and accents.
 	ValuePrefix string `protobuf:"bytes,6,opt,name=value_prefix,json=valuePrefix,proto3" json:"value_prefix,omitempty"`
 	// Counts only documents that this user may see, as in SearchRequest.
 	AsUser *EndUser `protobuf:"bytes,7,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
@@ -869,7 +869,7 @@ type FacetRequest struct {
 	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
 	// Maximum number of values, besides the selected ones. Default: 10.
 	MaxValues int32 `protobuf:"varint,2,opt,name=max_values,json=maxValues,proto3" json:"max_values,omitempty"`
-	// Returns only values that start with this text, ignoring case.
+	// Returns only values that have this text at the start of any word, ignoring case and accents.
 	ValuePrefix string `protobuf:"bytes,3,opt,name=value_prefix,json=valuePrefix,proto3" json:"value_prefix,omitempty"`
 	// Counts ranges instead of values. The items are ascending numbers or dates: 25 and 50 give the
 	// ranges ..25, 25..50 and 50.. A range includes its start and excludes its end.

@@ -577,7 +577,11 @@ type SearchRequest struct {
 	Offset *int32 `protobuf:"varint,63,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
 	// Which documents match the query of a results page. Default: ALL_WORDS. If no document has all
 	// words, ANY_WORD in keyword mode and BEST_HITS in hybrid mode. In vector mode: BEST_HITS.
-	Matching      Matching `protobuf:"varint,64,opt,name=matching,proto3,enum=granary.v1.Matching" json:"matching,omitempty"`
+	Matching Matching `protobuf:"varint,64,opt,name=matching,proto3,enum=granary.v1.Matching" json:"matching,omitempty"`
+	// Returns only these fields of each hit, besides document and score. An item is the name of a field
+	// of Hit, such as title, or record.KEY, metadata.KEY or typed_metadata.KEY. The response then has
+	// applied only with explain. Default: all fields.
+	Fields        []string `protobuf:"bytes,65,rep,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -778,6 +782,13 @@ func (x *SearchRequest) GetMatching() Matching {
 		return x.Matching
 	}
 	return Matching_MATCHING_UNSPECIFIED
+}
+
+func (x *SearchRequest) GetFields() []string {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
 }
 
 // One of several knowledge bases that are searched together.
@@ -2162,7 +2173,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xde\b\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x88\t\n" +
 	"\rSearchRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12\x1e\n" +
 	"\x05query\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x12\"\n" +
@@ -2196,7 +2207,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x06facets\x18> \x03(\v2\x18.granary.v1.FacetRequestB\b\xbaH\x05\x92\x01\x02\x10@R\x06facets\x12'\n" +
 	"\x06offset\x18? \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x10\x90N(\x00H\x00R\x06offset\x88\x01\x01\x12:\n" +
-	"\bmatching\x18@ \x01(\x0e2\x14.granary.v1.MatchingB\b\xbaH\x05\x82\x01\x02\x10\x01R\bmatchingB\t\n" +
+	"\bmatching\x18@ \x01(\x0e2\x14.granary.v1.MatchingB\b\xbaH\x05\x82\x01\x02\x10\x01R\bmatching\x12(\n" +
+	"\x06fields\x18A \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x80\x01\"\x05r\x03\x18\x80\x02R\x06fieldsB\t\n" +
 	"\a_offset\"\xe0\x01\n" +
 	"\fSearchTarget\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x124\n" +

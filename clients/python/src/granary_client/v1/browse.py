@@ -85,7 +85,7 @@ class ListFacetsRequest(Message):
     # Counts only the documents that match this query, as on a results page. With words or
     # max_documents, those of its 100 best hits. Default: all searchable documents.
     query: str = ""
-    # Returns only values that start with this text, ignoring case.
+    # Returns only values that have this text at the start of any word, ignoring case and accents.
     value_prefix: str = ""
     # Counts only documents that this user may see, as in SearchRequest.
     as_user: EndUser | None = None
@@ -178,7 +178,7 @@ class FacetRequest(Message):
     field: str = ""
     # Maximum number of values, besides the selected ones. Default: 10.
     max_values: int = 0
-    # Returns only values that start with this text, ignoring case.
+    # Returns only values that have this text at the start of any word, ignoring case and accents.
     value_prefix: str = ""
     # Counts ranges instead of values. The items are ascending numbers or dates: 25 and 50 give the
     # ranges ..25, 25..50 and 50.. A range includes its start and excludes its end.

@@ -167,6 +167,10 @@ class SearchRequest(Message):
     # Which documents match the query of a results page. Default: ALL_WORDS. If no document has all
     # words, ANY_WORD in keyword mode and BEST_HITS in hybrid mode. In vector mode: BEST_HITS.
     matching: Matching = Matching.UNSPECIFIED
+    # Returns only these fields of each hit, besides document and score. An item is the name of a field
+    # of Hit, such as title, or record.KEY, metadata.KEY or typed_metadata.KEY. The response then has
+    # applied only with explain. Default: all fields.
+    fields: list[str] = []
 
 
 class SearchTarget(Message):

@@ -12751,7 +12751,9 @@ type AddedCorrection struct {
 	Original  string                 `protobuf:"bytes,1,opt,name=original,proto3" json:"original,omitempty"`
 	Corrected string                 `protobuf:"bytes,2,opt,name=corrected,proto3" json:"corrected,omitempty"`
 	// A few documents have the original. Otherwise none has.
-	Rare          bool `protobuf:"varint,3,opt,name=rare,proto3" json:"rare,omitempty"`
+	Rare bool `protobuf:"varint,3,opt,name=rare,proto3" json:"rare,omitempty"`
+	// The query already has the correction in place of the original, which only finds other close words.
+	Slip          bool `protobuf:"varint,4,opt,name=slip,proto3" json:"slip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12803,6 +12805,13 @@ func (x *AddedCorrection) GetCorrected() string {
 func (x *AddedCorrection) GetRare() bool {
 	if x != nil {
 		return x.Rare
+	}
+	return false
+}
+
+func (x *AddedCorrection) GetSlip() bool {
+	if x != nil {
+		return x.Slip
 	}
 	return false
 }
@@ -14239,11 +14248,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04seen\x18\x05 \x03(\x06R\x04seen\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x03R\brevision\x12B\n" +
 	"\vcorrections\x18\a \x03(\v2 .granary.node.v1.AddedCorrectionR\vcorrections\x12\x17\n" +
-	"\x06shared\x18\xaa\x06 \x01(\bR\x06shared\"_\n" +
+	"\x06shared\x18\xaa\x06 \x01(\bR\x06shared\"s\n" +
 	"\x0fAddedCorrection\x12\x1a\n" +
 	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
 	"\tcorrected\x18\x02 \x01(\tR\tcorrected\x12\x12\n" +
-	"\x04rare\x18\x03 \x01(\bR\x04rare\"\x95\x05\n" +
+	"\x04rare\x18\x03 \x01(\bR\x04rare\x12\x12\n" +
+	"\x04slip\x18\x04 \x01(\bR\x04slip\"\x95\x05\n" +
 	"\x10CorpusStatistics\x12\x16\n" +
 	"\x06chunks\x18\x01 \x01(\x03R\x06chunks\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12T\n" +

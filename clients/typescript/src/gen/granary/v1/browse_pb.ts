@@ -179,7 +179,7 @@ export type ListFacetsRequest = Message<"granary.v1.ListFacetsRequest"> & {
   query: string;
 
   /**
-   * Returns only values that start with this text, ignoring case.
+   * Returns only values that have this text at the start of any word, ignoring case and accents.
    *
    * @generated from field: string value_prefix = 6;
    */
@@ -476,7 +476,7 @@ export type FacetRequest = Message<"granary.v1.FacetRequest"> & {
   maxValues: number;
 
   /**
-   * Returns only values that start with this text, ignoring case.
+   * Returns only values that have this text at the start of any word, ignoring case and accents.
    *
    * @generated from field: string value_prefix = 3;
    */
