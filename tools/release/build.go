@@ -3,7 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"debug/buildinfo"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -56,17 +56,31 @@ func open(ctx context.Context, root, out string, platforms []string, log io.Writ
 	if err != nil {
 		return nil, errors.Join(err, r.close())
 	}
-	info, err := buildinfo.ReadFile(program)
-	if err != nil {
+	if r.version, err = versionOf(ctx, program); err != nil {
 		return nil, errors.Join(err, r.close())
 	}
-	if !strings.HasPrefix(info.Main.Version, "v") {
-		return nil, errors.Join(fmt.Errorf("the program calls itself %q, which is no version",
-			info.Main.Version), r.close())
-	}
-	r.version = strings.TrimPrefix(info.Main.Version, "v")
 	r.logf("version %s, commit %s of %s", r.version, r.commit, r.time.Format(time.DateTime))
 	return r, nil
+}
+
+// versionOf asks the program for its version, so that its packages have the same. It omits the v.
+func versionOf(ctx context.Context, program string) (string, error) {
+	out, err := command(ctx, filepath.Dir(program), nil, program, "version", "--json")
+	if err != nil {
+		return "", err
+	}
+
+	var build struct {
+		Version  string `json:"version"`
+		Revision string `json:"revision"`
+	}
+	if err := json.Unmarshal([]byte(out), &build); err != nil {
+		return "", err
+	}
+	if build.Revision == "" {
+		return "", fmt.Errorf("the program calls itself %q, and does not know its commit", build.Version)
+	}
+	return strings.TrimPrefix(build.Version, "v"), nil
 }
 
 func (r *release) close() error { return os.RemoveAll(r.work) }

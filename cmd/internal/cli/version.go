@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/cmd/internal/buildversion"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 )
@@ -53,21 +54,6 @@ func newVersionCmd(a *cmdutil.App) *cobra.Command {
 	})
 }
 
-// ownModule returns Granary's module. It is a dependency, not the main module, if the binary was installed
-// through another module.
-func ownModule(info *debug.BuildInfo) debug.Module {
-	for _, m := range info.Deps {
-		if m.Path != "granary.dev/granary" {
-			continue
-		}
-		if m.Replace != nil && m.Replace.Version != "" {
-			return *m.Replace
-		}
-		return *m
-	}
-	return info.Main
-}
-
 // pseudoVersion matches the commit time and hash in a Go pseudo-version. A binary that "go install" built from a
 // module has no other VCS information.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(?:\+|$)`)
@@ -78,9 +64,7 @@ func readVersion(read func() (*debug.BuildInfo, bool)) version {
 	if !ok {
 		return v
 	}
-	if m := ownModule(info); m.Version != "" {
-		v.Version = m.Version
-	}
+	v.Version = buildversion.Of(info)
 	if info.GoVersion != "" {
 		v.Go = info.GoVersion
 	}
@@ -94,7 +78,7 @@ func readVersion(read func() (*debug.BuildInfo, bool)) version {
 			v.Modified = s.Value == "true"
 		}
 	}
-	if made := pseudoVersion.FindStringSubmatch(v.Version); made != nil && v.Revision == "" {
+	if made := pseudoVersion.FindStringSubmatch(buildversion.ModuleVersion(info)); made != nil && v.Revision == "" {
 		v.Revision = made[2]
 		if at, err := time.Parse("20060102150405", made[1]); err == nil {
 			v.Time = at.Format(time.RFC3339)

@@ -202,7 +202,7 @@ type FetchConfig struct {
 
 // userAgent returns the User-Agent header, such as granary/1.2.3 (+https://example.com/bot).
 func (f FetchConfig) userAgent() string {
-	agent := "granary/" + strings.Trim(version(), "()")
+	agent := "granary/" + version()
 	if f.Contact != "" {
 		agent += " (+" + f.Contact + ")"
 	}

@@ -7,12 +7,12 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime/debug"
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/cmd/internal/buildversion"
 	"granary.dev/granary/cmd/internal/devllm"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -261,9 +261,4 @@ func newLogger(w io.Writer, format string, level slog.Level, traced bool) *slog.
 	return slog.New(h)
 }
 
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "unknown"
-}
+func version() string { return buildversion.Current() }
