@@ -23,7 +23,8 @@ type siteSyncs struct {
 	host     recorder
 	settings *tenantSettings
 
-	running map[string]*sourcesync.Run // by site id
+	running      map[string]*sourcesync.Run // by site id
+	secondPasses map[string]secondPass      // by site id
 }
 
 // syncSites starts the syncs that are due, and those that an earlier activation left. It creates a kbWork only
@@ -55,7 +56,7 @@ func (s *siteSyncs) startAll(due []kb.Event) {
 		if run == nil || run.By == "" && s.cfg.Paused() { // a scheduled sync that the original cluster began
 			continue
 		}
-		if s.running[site.ID] == nil && len(s.running) < maxSiteSyncs && s.Err() == nil {
+		if s.running[site.ID] == nil && len(s.running) < maxSiteSyncs && s.Err() == nil && !s.waitsForRoom(site.ID) {
 			s.start(site, run)
 		}
 	}
@@ -103,10 +104,15 @@ func (s *siteSyncs) finish(m *sourcesync.Result) {
 	if !s.CanDecide() {
 		return
 	}
-	if events, err := s.kb.Connectors.EndRun(id, m.Run.Number, m.Gone, m.RunResult, m.Checkpoint); err == nil {
-		s.recordInBatches(events)
-		s.cfg.Sites.CountRun(s.ID(), s.kb.Connectors.Get(id))
+
+	events, err := s.kb.Connectors.EndRun(id, m.Run.Number, m.Gone, m.RunResult, m.Checkpoint)
+	if err != nil || s.retryAtQuota(events) {
+		return
 	}
+
+	delete(s.secondPasses, id)
+	s.recordInBatches(events)
+	s.cfg.Sites.CountRun(s.ID(), s.kb.Connectors.Get(id))
 }
 
 // recordInBatches records more events than one commit may hold. An event that marks completion must come last.
@@ -131,6 +137,7 @@ func (s *siteSyncs) decideDelete(id string, documents bool, by string) (decision
 	last := len(events) - 1
 	s.recordInBatches(events[:last])
 	s.stop(id)
+	delete(s.secondPasses, id)
 	return decision{events: events[last:], reply: wire.DoneReply}, nil
 }
 

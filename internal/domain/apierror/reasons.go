@@ -153,3 +153,8 @@ const (
 	ReasonKeysNotFound       = "KEYS_NOT_FOUND"
 	ReasonMasterKeyMissing   = "MASTER_KEY_MISSING"
 )
+
+// IsCapacityReason reports whether a reason is that of a quota in which deleting documents makes room.
+func IsCapacityReason(reason string) bool {
+	return reason == ReasonDocumentLimit || reason == ReasonStorageLimit
+}

@@ -91,7 +91,7 @@ func (im *importer) fail(f Failure) {
 	if len(im.report.Failures) < maxListedFailures {
 		im.report.Failures = append(im.report.Failures, f)
 	}
-	if f.Reason == apierror.ReasonDocumentLimit || f.Reason == apierror.ReasonStorageLimit {
+	if apierror.IsCapacityReason(f.Reason) {
 		im.repeated[f.Reason]++
 		if im.repeated[f.Reason] > 1 {
 			return

@@ -19,6 +19,7 @@ type adder struct {
 	kb       string
 	show     *display
 	refusals storageRefusals
+	retries  quotaRetries
 
 	mu                                sync.Mutex
 	added, changed, unchanged, failed int
@@ -51,10 +52,14 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 
 	sources := len(todo.steps)
 	ad.show.total(sources, ad.options.wait)
+	ad.retries.isEnabled = len(todo.missing) > 0
 	ad.sendAll(ctx, todo.steps, waiting)
 	err = ad.fatal
 	if err == nil && ctx.Err() == nil {
 		err = ad.remove(ctx, todo.missing)
+	}
+	if err == nil && ctx.Err() == nil {
+		err = ad.retryRefused(ctx, waiting)
 	}
 	if waiting != nil && ctx.Err() == nil && err == nil {
 		err = waiting.waitWithMembers(ctx)
@@ -137,6 +142,9 @@ func (ad *adder) report(ctx context.Context, s step, waiting *waiter, verb strin
 			defer ad.mu.Unlock()
 			ad.fatal = err
 			return false
+		}
+		if ad.retries.hold(s, err) {
+			return true
 		}
 		ad.count(&ad.failed)
 		ad.show.failed(s.name, ad.session.Explain(ctx, err))
