@@ -185,9 +185,26 @@ func TestAKnowledgeBaseGetsTheLocalModelOnlyByReindexing_N4_N1(t *testing.T) {
 			c.serves(model)
 		}
 
-		plain.do(plain.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{}))
-		named.do(named.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: localName}))
-		pinned.do(pinned.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{}))
+		for c, want := range map[*client]string{plain: localModel, pinned: ""} {
+			if got := c.currentState().GetReindexModel(); got != want {
+				t.Errorf("a reindex is said to switch to %q, want %q", got, want)
+			}
+		}
+
+		// Only a switch that the request does not name gets a warning.
+		reindex := func(c *client, req *granaryv1.RebuildKnowledgeBaseRequest, warnings int) {
+			call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}
+			if got := c.must(call).GetWarnings(); len(got) != warnings {
+				t.Errorf("the warnings for {%v} are %q, want %d", req, got, warnings)
+			}
+		}
+		reindex(named, &granaryv1.RebuildKnowledgeBaseRequest{Rechunk: true}, 0)
+		time.Sleep(time.Minute)
+		named.serves(model)
+
+		reindex(plain, &granaryv1.RebuildKnowledgeBaseRequest{}, 1)
+		reindex(named, &granaryv1.RebuildKnowledgeBaseRequest{Model: localName}, 0)
+		reindex(pinned, &granaryv1.RebuildKnowledgeBaseRequest{}, 0)
 		time.Sleep(time.Minute)
 		for c, want := range map[*client]string{plain: localModel, named: localModel, pinned: model} {
 			c.serves(want)

@@ -12811,6 +12811,14 @@ components:
 
             At most 2 KiB in UTF-8.
           type: string
+        nextHidden:
+          description: |-
+            A future value of hidden. It hides nothing, but records are indexed without these fields too.
+            Once RecordStatus.unpreparedCount is 0, move the value to hidden, and visitors keep finding
+            the records.
+
+            At most 2 KiB in UTF-8.
+          type: string
     Figure:
       description: A picture, chart or diagram in a document. The text of its chunk has its caption and labels.
       type: object
@@ -15196,6 +15204,11 @@ components:
         throughput:
           $ref: "#/components/schemas/Throughput"
           description: How fast pending documents are being processed. Output only.
+        reindexModel:
+          description: |-
+            The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
+            vectors nor rechunk. Empty if the model stays. Output only.
+          type: string
     KnowledgeBaseResources:
       description: What one knowledge base uses on a node.
       type: object
@@ -17886,6 +17899,12 @@ components:
           type: array
           items:
             type: string
+        unpreparedCount:
+          description: |-
+            Number of records that wait to be indexed without the fields of FieldsConfig.nextHidden. Those
+            that have failed, or cannot be indexed again, do not count.
+          type: string
+          format: int64
     Recount:
       description: A usage counter compared with its recounted value.
       type: object

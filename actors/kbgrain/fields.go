@@ -15,14 +15,14 @@ import (
 
 // The text of a record never has a hidden field, so one index serves all callers. When a field becomes hidden, its
 // metadata disappears at once for public keys and scoped tokens. So do the records that were indexed before, until
-// recordRefresh has replaced them.
+// recordRefresh has replaced them. The setting fields.next_hidden lets that happen first.
 
 // hiddenFields returns the fields that do not exist for a caller.
 func (b *base) hiddenFields(h *nodev1.Header) settings.HiddenFields {
 	if h.GetScopedCaller() == nil {
 		return settings.HiddenFields{}
 	}
-	return settings.ParseHiddenFields(b.kb.Config().Fields.Rules().Hidden)
+	return settings.ParseHiddenFields(b.kb.Config().Fields.HiddenList())
 }
 
 // hideFields removes what depends on hidden fields from the message of a document.
@@ -59,14 +59,14 @@ func checkHiddenFields(hidden settings.HiddenFields) error {
 // reviewHiddenFields checks the hidden fields that an update sets, and names those that it reveals. The setting is a
 // list that is replaced as a whole, which is easily taken for adding to it.
 func reviewHiddenFields(k *kb.KB, d decision) (decision, error) {
-	before := k.Config().Fields.Rules().Hidden
+	before := k.Config().Fields.HiddenList()
 	for _, e := range d.events {
 		updated, ok := e.(*kb.Updated)
-		if !ok || updated.Config.Fields.Rules().Hidden == before {
+		if !ok || updated.Config.Fields.HiddenList() == before {
 			continue
 		}
 
-		hidden := settings.ParseHiddenFields(updated.Config.Fields.Rules().Hidden)
+		hidden := settings.ParseHiddenFields(updated.Config.Fields.HiddenList())
 		if err := checkHiddenFields(hidden); err != nil {
 			return decision{}, err
 		}
@@ -88,13 +88,18 @@ func (b *base) addFields(out *granaryv1.KnowledgeBase) {
 	}
 
 	own := b.kb.Config().Fields
-	out.EffectiveConfig.Config.Fields = &granaryv1.FieldsConfig{Searched: own.Searched, Hidden: own.Hidden}
+	out.EffectiveConfig.Config.Fields = &granaryv1.FieldsConfig{
+		Searched:   own.Searched,
+		Hidden:     own.Hidden,
+		NextHidden: own.NextHidden,
+	}
 	for path := range (&settings.Config{Fields: own}).All() {
 		out.EffectiveConfig.Sources[path] = granaryv1.ConfigLayer_CONFIG_LAYER_KNOWLEDGE_BASE
 	}
 
 	status, rules := &granaryv1.RecordStatus{}, own.Rules()
-	hidden, textFields := settings.ParseHiddenFields(rules.Hidden), make(map[string]bool)
+	hidden, textFields := settings.ParseHiddenFields(own.HiddenList()), make(map[string]bool)
+	nextHidden := settings.ParseHiddenFields(own.NextHiddenList())
 	for g := range b.kb.Access.VisibleGroups {
 		d, n := g.Sample, int64(g.Documents)
 		if !d.IsRecord() || d.State == kb.StateDeleting {
@@ -104,6 +109,9 @@ func (b *base) addFields(out *granaryv1.KnowledgeBase) {
 		status.Count += n
 		status.OutdatedCount += n * countIf(d.IsOutdatedRecord(rules))
 		status.WithheldCount += n * countIf(d.MayExpose(hidden))
+		if d.MayExpose(nextHidden) && (!d.State.Terminal() || b.kb.NeedsRefresh(d)) {
+			status.UnpreparedCount += n
+		}
 		for name := range strings.Lines(d.Live.Fields.TextFields) {
 			textFields[strings.TrimSuffix(name, "\n")] = true
 		}

@@ -237,17 +237,26 @@ func (r *rebuilder) decideConfigChange(c settings.Config) ([]kb.Event, error) {
 	return nil, nil
 }
 
+// impliedModel returns the local model that a request switches to without naming it, or "". It accepts nil.
+func (r *rebuilder) impliedModel(req *granaryv1.RebuildKnowledgeBaseRequest) string {
+	if req.GetModel() != "" || req.GetVectors() != "" || req.GetRechunk() {
+		return ""
+	}
+
+	initial := r.settings.initialModel(r.kb.Config())
+	if !r.cfg.Models.IsLocal(initial) || initial == r.servingModel() {
+		return ""
+	}
+	return initial
+}
+
 // decideRebuild returns the events that begin a generation on request.
 func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([]kb.Event, error) {
 	if err := r.kb.Exists(); err != nil {
 		return nil, err
 	}
 	var events []kb.Event
-	own, want := r.kb.Config(), r.servingModel()
-	if initial := r.settings.initialModel(own); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" &&
-		!req.GetRechunk() {
-		want = initial
-	}
+	own, want := r.kb.Config(), cmp.Or(r.impliedModel(req), r.servingModel())
 	if m := req.GetModel(); m != "" {
 		if own.Embedding.Model == nil || *own.Embedding.Model != m {
 			own.Embedding.Model = &m
@@ -406,7 +415,16 @@ func generationProto(
 
 func (g *kbGrain) decideRebuild(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	events, err := g.work.rebuilder.decideRebuild(m.GetRebuild())
-	return decision{events: events, reply: g.knowledgeBaseReply}, err
+	if err != nil {
+		return decision{}, err
+	}
+
+	d := decision{events: events, reply: g.knowledgeBaseReply}
+	if model := g.work.rebuilder.impliedModel(m.GetRebuild()); model != "" {
+		d.warn("This reindex also switches the embedding model from %s to %s. To keep the model, "+
+			"cancel it or roll back, and reindex with the option rechunk.", g.servingModel(), model)
+	}
+	return d, nil
 }
 
 func (g *kbGrain) decideControlRebuild(m *nodev1.KnowledgeBaseCall) (d decision, err error) {

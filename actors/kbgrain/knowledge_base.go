@@ -51,6 +51,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		DocumentLimit:   s.limits().DocumentsPerKB,
 		Retention:       wire.RetentionProto(g.kb.Documents.Retention()),
 		Generations:     g.work.rebuilder.generationsProto(),
+		ReindexModel:    g.work.rebuilder.impliedModel(nil),
 		Labels:          g.kb.Labels(),
 		History:         historyProto(g.kb),
 	}

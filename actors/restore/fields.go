@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"strings"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
@@ -22,15 +21,13 @@ const (
 
 // widenedHiddenFields returns the settings that hide the fields of both states, and false if newer hides no more.
 func widenedHiddenFields(older, newer *kb.KB) (settings.Config, bool) {
-	was, is := older.Config().Fields.Rules().Hidden, newer.Config().Fields.Rules().Hidden
+	was, is := older.Config().Fields.HiddenList(), newer.Config().Fields.HiddenList()
 	if !settings.ParseHiddenFields(is).Exceeds(was) {
 		return settings.Config{}, false
 	}
 
-	if settings.ParseHiddenFields(was).Exceeds(is) {
-		is = strings.TrimSpace(was) + "\n" + is
-	}
-	return settings.Config{Fields: settings.FieldsConfig{Hidden: &is}}, true
+	both := settings.MergeHiddenLists(was, is)
+	return settings.Config{Fields: settings.FieldsConfig{Hidden: &both}}, true
 }
 
 // keepFieldsHidden hides in the copy the fields that the present knowledge base hides.

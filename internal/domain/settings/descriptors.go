@@ -216,6 +216,11 @@ var fieldsDescriptors = []descriptor{
 		field: func(c *Config) **string { return &c.Fields.Hidden },
 		check: checkHiddenFields,
 	},
+	&setting[string]{
+		path:  "fields.next_hidden",
+		field: func(c *Config) **string { return &c.Fields.NextHidden },
+		check: checkNextHiddenFields,
+	},
 }
 
 // figuresDescriptors describes the settings of [FiguresConfig].

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -17,17 +18,38 @@ const maxFieldWeight = 10
 type FieldsConfig struct {
 	Searched *string `json:"searched,omitempty"`
 	Hidden   *string `json:"hidden,omitempty"`
+	// NextHidden hides nothing yet. Records are indexed without it, so that hiding it later withholds none.
+	NextHidden *string `json:"next_hidden,omitempty"`
 }
 
-// Rules returns the settings as a comparable value.
-func (c FieldsConfig) Rules() (r FieldRules) {
-	if c.Searched != nil {
-		r.Searched = *c.Searched
+// HiddenList returns the fields that are hidden now.
+func (c FieldsConfig) HiddenList() string { return listOf(c.Hidden) }
+
+// NextHiddenList returns the fields that are about to be hidden.
+func (c FieldsConfig) NextHiddenList() string { return listOf(c.NextHidden) }
+
+func listOf(setting *string) string {
+	if setting == nil {
+		return ""
 	}
-	if c.Hidden != nil {
-		r.Hidden = *c.Hidden
+	return *setting
+}
+
+// Rules returns how records are indexed, as a comparable value.
+func (c FieldsConfig) Rules() FieldRules {
+	return FieldRules{Searched: listOf(c.Searched), Hidden: MergeHiddenLists(c.HiddenList(), c.NextHiddenList())}
+}
+
+// MergeHiddenLists returns a list that hides the fields of both. If one has all of them, it is returned as it is,
+// because records are indexed again whenever the text of the list changes.
+func MergeHiddenLists(older, newer string) string {
+	switch {
+	case !ParseHiddenFields(newer).Exceeds(older):
+		return older
+	case !ParseHiddenFields(older).Exceeds(newer):
+		return newer
 	}
-	return r
+	return strings.TrimSpace(older) + "\n" + newer
 }
 
 // FieldRules is a valid [FieldsConfig]. The zero value searches all fields and hides none.
@@ -159,6 +181,10 @@ func (h HiddenFields) CheckSeparators() error {
 func checkHiddenFields(list string) error {
 	_, err := splitFieldNames(list)
 	return err
+}
+
+func checkNextHiddenFields(list string) error {
+	return cmp.Or(checkHiddenFields(list), ParseHiddenFields(list).CheckSeparators())
 }
 
 // SearchedFields is the parsed setting fields.searched. It is empty if the setting is.

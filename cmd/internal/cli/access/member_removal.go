@@ -25,7 +25,7 @@ The member's feedback stays, unless you run "granary user erase" instead.`,
 		"also revoke the API keys that the member created; --revoke-keys=false keeps them without asking")
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
-		isInteractive := a.Env.IsTerminal(a.Env.Stdin) && a.Env.IsTerminal(a.Env.Stderr) && !out.JSON
+		isInteractive := a.CanAsk()
 		switch {
 		case *revoke:
 			err = checkKeyRevocationSupport(ctx, s)

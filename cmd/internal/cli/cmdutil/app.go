@@ -112,6 +112,11 @@ func (a *App) RunAsOperator(body RunFunc) func(*cobra.Command, []string) error {
 	return a.RunWith(OperatorCredential(), body)
 }
 
+// CanAsk reports whether a person is there to answer a question that a script does not get.
+func (a *App) CanAsk() bool {
+	return a.Env.IsTerminal(a.Env.Stdin) && a.Env.IsTerminal(a.Env.Stderr) && !a.Flags.JSON
+}
+
 // Confirm prompts on the terminal, and returns an error unless the user answers yes.
 func (a *App) Confirm(ctx context.Context, question string) error {
 	if !a.Env.IsTerminal(a.Env.Stdin) {

@@ -37,7 +37,7 @@ func (a *App) AddWideningFlag(cmd *cobra.Command) {
 
 func (a *App) newConsent() *Consent {
 	c := &Consent{app: a}
-	isInteractive := a.Env.IsTerminal(a.Env.Stdin) && a.Env.IsTerminal(a.Env.Stderr) && !a.Flags.JSON
+	isInteractive := a.CanAsk()
 	c.isRequired.Store(isInteractive && !a.Flags.widen)
 	return c
 }

@@ -175,7 +175,10 @@ func newUpdateCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "update NAME",
 		Short: "Update a knowledge base's name and settings",
 		Long: `Changes only the fields that you pass. --unset resets a field to the tenant's default. It takes a
-flag name, a setting's path, or a group such as config.chunking or config.`,
+flag name, a setting's path, or a group such as config.chunking or config.
+
+--hidden-fields applies at once, and public keys and scoped tokens find each record only when it is
+indexed again. With --prepare, the command waits for that first, so that they keep finding them.`,
 		Example: `  granary kb update handbook --display-name "Handbook 2027" --top 20
   granary kb update handbook --unset top --unset config.chunking`,
 		Args: cmdutil.ExactArgs("NAME"),
@@ -184,6 +187,7 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 	description := cmd.Flags().String("description", "", "description of the content")
 	workspace := cmd.Flags().String("workspace", "", "move to this workspace (requires the admin role in both)")
 	unset := cmd.Flags().StringSlice("unset", nil, "reset this `field` (repeatable)")
+	prepare := cmd.Flags().Bool("prepare", false, "with --hidden-fields: hide once the records are indexed again")
 	set, keep, lifecycle := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, ""), addLifecycleFlags(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		target := &granaryv1.KnowledgeBase{Name: resource.KBName(args[0])}
@@ -219,11 +223,19 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 		if mask.Paths = append(mask.Paths, cleared...); len(mask.Paths) == 0 {
 			return cmdutil.Usagef("nothing to change: pass at least one flag")
 		}
-		res, err := cmdutil.Call(ctx, s, s.KBs.UpdateKnowledgeBase, &granaryv1.UpdateKnowledgeBaseRequest{
+
+		update := &granaryv1.UpdateKnowledgeBaseRequest{
 			KnowledgeBase: target,
 			UpdateMask:    mask,
 			RequestId:     cmdutil.RequestID(),
-		})
+		}
+		if *prepare {
+			if err := prepareHiddenFields(ctx, s, out, update); err != nil {
+				return err
+			}
+		}
+
+		res, err := cmdutil.Call(ctx, s, s.KBs.UpdateKnowledgeBase, update)
 		return out.Show(res, err, func() {
 			printKnowledgeBase(out, res.GetKnowledgeBase())
 			noteMisspelledFields(ctx, s, out, args[0], set.Config.GetFields())

@@ -28,9 +28,10 @@ func newReindexCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Reindex a knowledge base without downtime",
 		Long: `Builds a new index version (a generation) in the background: it parses all stored documents again,
 chunks them with the current settings, and embeds the chunks that changed. If the server has a
-local model and the settings name no other, the knowledge base switches to it. With --model, it
-embeds the existing chunks with another model; add --rechunk to chunk them again too. Searches use
-the current index until the new one is complete, then switch atomically.`,
+local model and the settings name no other, the knowledge base switches to it: a terminal asks
+first, and a script gets a warning. --rechunk alone keeps the model. With --model, it embeds the
+existing chunks with another model; add --rechunk to chunk them again too. Searches use the current
+index until the new one is complete, then switch atomically.`,
 		Example: `  granary kb reindex handbook --wait
   granary kb reindex handbook --model use-multilingual-3/1 --hold
   granary kb reindex handbook --vectors qdrant
@@ -40,7 +41,7 @@ the current index until the new one is complete, then switch atomically.`,
 	req := &granaryv1.RebuildKnowledgeBaseRequest{}
 	cmd.Flags().StringVar(&req.Model, "model", "", "switch to this embedding model; none removes the vectors")
 	cmd.Flags().StringVar(&req.Vectors, "vectors", "", "move the vectors to this `store`: embedded or qdrant")
-	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "chunk all documents again, even with --model")
+	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "chunk all documents again; without --model, keep the model")
 	cmd.Flags().BoolVar(&req.Hold, "hold", false, "do not switch to the new index until \"granary kb promote\"")
 	wait := cmd.Flags().Bool("wait", false, "wait until the reindex is complete")
 	actions := map[string]granaryv1.RebuildAction{
@@ -71,6 +72,9 @@ the current index until the new one is complete, then switch atomically.`,
 				}
 			}
 			req.Name, req.RequestId = resource.KBName(args[0]), cmdutil.RequestID()
+			if err := offerToKeepModel(ctx, a, s, req); err != nil {
+				return nil, err
+			}
 			res, err := cmdutil.Call(ctx, s, s.KBs.RebuildKnowledgeBase, req)
 			return res.GetKnowledgeBase(), err
 		}()
@@ -80,6 +84,30 @@ the current index until the new one is complete, then switch atomically.`,
 		return out.Show(&granaryv1.GetKnowledgeBaseResponse{KnowledgeBase: k}, err, func() { printGenerations(out, k) })
 	})
 	return cmd
+}
+
+// offerToKeepModel asks on a terminal before a request switches to a model that it does not name.
+func offerToKeepModel(
+	ctx context.Context,
+	a *cmdutil.App,
+	s *cmdutil.Session,
+	req *granaryv1.RebuildKnowledgeBaseRequest,
+) error {
+	hasChosen := req.GetModel() != "" || req.GetVectors() != "" || req.GetRechunk()
+	if hasChosen || !a.CanAsk() {
+		return nil
+	}
+
+	res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: req.GetName()})
+	k := res.GetKnowledgeBase()
+	if err != nil || k.GetReindexModel() == "" {
+		return err
+	}
+
+	current := inState(k, granaryv1.GenerationState_GENERATION_STATE_SERVING).GetModel()
+	question := fmt.Sprintf("This also switches the embedding model to %s. Keep %s instead?", k.GetReindexModel(), current)
+	req.Rechunk, err = a.Prompt(ctx, question)
+	return err
 }
 
 func newPromoteCmd(a *cmdutil.App) *cobra.Command {

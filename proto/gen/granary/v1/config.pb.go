@@ -355,7 +355,11 @@ type FieldsConfig struct {
 	Searched *string `protobuf:"bytes,1,opt,name=searched,proto3,oneof" json:"searched,omitempty"`
 	// The fields and metadata keys that do not exist for public keys and scoped tokens, except in
 	// their own filter. Other callers can filter by them and see them, but nobody can search them.
-	Hidden        *string `protobuf:"bytes,2,opt,name=hidden,proto3,oneof" json:"hidden,omitempty"`
+	Hidden *string `protobuf:"bytes,2,opt,name=hidden,proto3,oneof" json:"hidden,omitempty"`
+	// A future value of hidden. It hides nothing, but records are indexed without these fields too.
+	// Once RecordStatus.unprepared_count is 0, move the value to hidden, and visitors keep finding
+	// the records.
+	NextHidden    *string `protobuf:"bytes,3,opt,name=next_hidden,json=nextHidden,proto3,oneof" json:"next_hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +404,13 @@ func (x *FieldsConfig) GetSearched() string {
 func (x *FieldsConfig) GetHidden() string {
 	if x != nil && x.Hidden != nil {
 		return *x.Hidden
+	}
+	return ""
+}
+
+func (x *FieldsConfig) GetNextHidden() string {
+	if x != nil && x.NextHidden != nil {
+		return *x.NextHidden
 	}
 	return ""
 }
@@ -1025,12 +1036,15 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x120\n" +
 	"\x06fields\x18\x04 \x01(\v2\x18.granary.v1.FieldsConfigR\x06fields\x124\n" +
 	"\afigures\x18\xa6\x04 \x01(\v2\x19.granary.v1.FiguresConfigR\afigures\x120\n" +
-	"\x06vision\x18\x05 \x01(\v2\x18.granary.v1.VisionConfigR\x06vision\"x\n" +
+	"\x06vision\x18\x05 \x01(\v2\x18.granary.v1.VisionConfigR\x06vision\"\xb8\x01\n" +
 	"\fFieldsConfig\x12)\n" +
 	"\bsearched\x18\x01 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x00R\bsearched\x88\x01\x01\x12%\n" +
-	"\x06hidden\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x01R\x06hidden\x88\x01\x01B\v\n" +
+	"\x06hidden\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x01R\x06hidden\x88\x01\x01\x12.\n" +
+	"\vnext_hidden\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x02R\n" +
+	"nextHidden\x88\x01\x01B\v\n" +
 	"\t_searchedB\t\n" +
-	"\a_hidden\"\xee\x02\n" +
+	"\a_hiddenB\x0e\n" +
+	"\f_next_hidden\"\xee\x02\n" +
 	"\x0eChunkingConfig\x122\n" +
 	"\ftarget_words\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x14H\x00R\vtargetWords\x88\x01\x01\x12,\n" +

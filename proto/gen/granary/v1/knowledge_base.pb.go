@@ -624,7 +624,10 @@ type KnowledgeBase struct {
 	// The state of the documents that were sent as Record.fields. Unset if there are none. Output only.
 	Records *RecordStatus `protobuf:"bytes,29,opt,name=records,proto3" json:"records,omitempty"`
 	// How fast pending documents are being processed. Output only.
-	Throughput    *Throughput `protobuf:"bytes,830,opt,name=throughput,proto3" json:"throughput,omitempty"`
+	Throughput *Throughput `protobuf:"bytes,830,opt,name=throughput,proto3" json:"throughput,omitempty"`
+	// The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
+	// vectors nor rechunk. Empty if the model stays. Output only.
+	ReindexModel  string `protobuf:"bytes,831,opt,name=reindex_model,json=reindexModel,proto3" json:"reindex_model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +851,13 @@ func (x *KnowledgeBase) GetThroughput() *Throughput {
 	return nil
 }
 
+func (x *KnowledgeBase) GetReindexModel() string {
+	if x != nil {
+		return x.ReindexModel
+	}
+	return ""
+}
+
 // How far the index of records follows their fields and FieldsConfig.
 type RecordStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -859,9 +869,12 @@ type RecordStatus struct {
 	// not find them until they are indexed again.
 	WithheldCount int64 `protobuf:"varint,3,opt,name=withheld_count,json=withheldCount,proto3" json:"withheld_count,omitempty"`
 	// The fields that are not metadata in some records, usually because they are long texts. At most 64.
-	TextFields    []string `protobuf:"bytes,4,rep,name=text_fields,json=textFields,proto3" json:"text_fields,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TextFields []string `protobuf:"bytes,4,rep,name=text_fields,json=textFields,proto3" json:"text_fields,omitempty"`
+	// Number of records that wait to be indexed without the fields of FieldsConfig.next_hidden. Those
+	// that have failed, or cannot be indexed again, do not count.
+	UnpreparedCount int64 `protobuf:"varint,5,opt,name=unprepared_count,json=unpreparedCount,proto3" json:"unprepared_count,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RecordStatus) Reset() {
@@ -920,6 +933,13 @@ func (x *RecordStatus) GetTextFields() []string {
 		return x.TextFields
 	}
 	return nil
+}
+
+func (x *RecordStatus) GetUnpreparedCount() int64 {
+	if x != nil {
+		return x.UnpreparedCount
+	}
+	return 0
 }
 
 type CreateKnowledgeBaseRequest struct {
@@ -2117,7 +2137,7 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xc3\f\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xe9\f\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
@@ -2153,19 +2173,21 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\arecords\x18\x1d \x01(\v2\x18.granary.v1.RecordStatusR\arecords\x127\n" +
 	"\n" +
 	"throughput\x18\xbe\x06 \x01(\v2\x16.granary.v1.ThroughputR\n" +
-	"throughput\x1aA\n" +
+	"throughput\x12$\n" +
+	"\rreindex_model\x18\xbf\x06 \x01(\tR\freindexModel\x1aA\n" +
 	"\x13DocumentCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbe\x01\n" +
 	"\fRecordStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12%\n" +
 	"\x0eoutdated_count\x18\x02 \x01(\x03R\routdatedCount\x12%\n" +
 	"\x0ewithheld_count\x18\x03 \x01(\x03R\rwithheldCount\x12\x1f\n" +
 	"\vtext_fields\x18\x04 \x03(\tR\n" +
-	"textFields\"\x9e\x06\n" +
+	"textFields\x12)\n" +
+	"\x10unprepared_count\x18\x05 \x01(\x03R\x0funpreparedCount\"\x9e\x06\n" +
 	"\x1aCreateKnowledgeBaseRequest\x12V\n" +
 	"\x11knowledge_base_id\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12*\n" +

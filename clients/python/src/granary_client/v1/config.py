@@ -84,6 +84,10 @@ class FieldsConfig(Message):
     # The fields and metadata keys that do not exist for public keys and scoped tokens, except in
     # their own filter. Other callers can filter by them and see them, but nobody can search them.
     hidden: str | None = None
+    # A future value of hidden. It hides nothing, but records are indexed without these fields too.
+    # Once RecordStatus.unprepared_count is 0, move the value to hidden, and visitors keep finding
+    # the records.
+    next_hidden: str | None = None
 
 
 class ChunkingConfig(Message):

@@ -181,6 +181,9 @@ class KnowledgeBase(Message):
     records: RecordStatus | None = None
     # How fast pending documents are being processed. Output only.
     throughput: Throughput | None = None
+    # The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
+    # vectors nor rechunk. Empty if the model stays. Output only.
+    reindex_model: str = ""
 
 
 class RecordStatus(Message):
@@ -195,6 +198,9 @@ class RecordStatus(Message):
     withheld_count: int = 0
     # The fields that are not metadata in some records, usually because they are long texts. At most 64.
     text_fields: list[str] = []
+    # Number of records that wait to be indexed without the fields of FieldsConfig.next_hidden. Those
+    # that have failed, or cannot be indexed again, do not count.
+    unprepared_count: int = 0
 
 
 class CreateKnowledgeBaseRequest(Message):

@@ -237,6 +237,7 @@ export function Fields({ base }: { base: KnowledgeBase }): ReactNode {
   const fieldsIn = (form: FormData) => ({
     searched: fieldValue(form, path("searched")) || undefined,
     hidden: fieldValue(form, path("hidden")) || undefined,
+    nextHidden: fieldValue(form, path("next_hidden")) || undefined,
   });
   const outdated = base.records?.outdatedCount;
   return (
@@ -256,9 +257,16 @@ export function Fields({ base }: { base: KnowledgeBase }): ReactNode {
       <TextInput
         name={path("hidden")}
         label="Hidden fields"
-        description="Public keys and scoped tokens cannot read them. After you add one, they find each record only once it is indexed again"
+        description="Public keys and scoped tokens cannot read them. Unless you prepare a new one below, they find each record only once it is indexed again"
         placeholder="None"
         defaultValue={own?.hidden?.replaceAll("\n", ", ")}
+      />
+      <TextInput
+        name={path("next_hidden")}
+        label="Prepare to hide"
+        description="This hides nothing yet. Save the whole future list here, and move it up when no records are left to do"
+        placeholder="None"
+        defaultValue={own?.nextHidden?.replaceAll("\n", ", ")}
       />
     </SettingsForm>
   );
