@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/cmd/dev/internal/procstat"
 )
 
 const (
@@ -25,6 +28,7 @@ const (
 type clusterBench struct {
 	chunks   int
 	duration time.Duration
+	rate     float64 // of the paced load; 0: half of the capacity
 
 	fleet   *fleet
 	corpus  *corpus
@@ -44,7 +48,9 @@ func clusterMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &tenants, "tenants", 100, 1, "tenants, each with one knowledge base")
 	fs.IntVar(&b.chunks, "chunks", 50_000, "chunks of all tenants together")
 	fs.DurationVar(&b.duration, "lasts", time.Minute,
-		"duration of the load at half of the capacity; 0 only loads the data")
+		"duration of each of the two paced loads; 0 only loads the data")
+	fs.Float64Var(&b.rate, "rate", 0,
+		"requests per second of the paced loads; set it to compare two binaries (default half of the capacity)")
 	return func(ctx context.Context, e *env) error {
 		if b.chunks < tenants*clusterDocument {
 			return fmt.Errorf("-chunks is at least %d for each tenant", clusterDocument)
@@ -61,7 +67,9 @@ func clusterMode(fs *flag.FlagSet) measurement {
 
 // start starts the nodes, and divides the documents among the tenants.
 func (b *clusterBench) start(ctx context.Context, e *env, tenants int) (err error) {
-	if b.fleet, err = e.newFleet(ctx, "cluster", e.embedding, "shared_buffers=2GB", "max_wal_size=4GB"); err != nil {
+	// A checkpoint multiplies the WAL that follows it, so only measure may start one.
+	settings := []string{"shared_buffers=2GB", "max_wal_size=32GB", "checkpoint_timeout=1d"}
+	if b.fleet, err = e.newFleet(ctx, "cluster", e.embedding, settings...); err != nil {
 		return err
 	}
 	if err := b.fleet.grow(ctx, clusterNodes); err != nil {
@@ -107,7 +115,7 @@ func (b *clusterBench) load(ctx context.Context, markerFile string) error {
 	return os.WriteFile(markerFile, nil, 0o600)
 }
 
-// measure restarts the nodes, and reports cold searches, the capacity, and the latency at half of it.
+// measure restarts the nodes, and reports cold searches, the capacity, and a paced load before and after a checkpoint.
 func (b *clusterBench) measure(ctx context.Context) error {
 	if err := b.fleet.restart(ctx); err != nil {
 		return err
@@ -123,32 +131,51 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		return err
 	}
 	b.row("capacity", fmt.Sprintf("%.0f/s with %d requests in flight", capacity, saturation), "–", "–")
+
+	rate := cmp.Or(b.rate, capacity/2)
+	if err := b.measurePaced(ctx, mix, rate, "before a checkpoint"); err != nil {
+		return err
+	}
+	if _, err := b.fleet.db.Exec(ctx, "CHECKPOINT"); err != nil {
+		return err
+	}
+	return b.measurePaced(ctx, mix, rate, "after a checkpoint")
+}
+
+// measurePaced reports the latency and the cost of requests that arrive at a rate.
+func (b *clusterBench) measurePaced(ctx context.Context, mix *mixedLoad, rate float64, when string) error {
 	before, err := b.readCounters(ctx)
 	if err != nil {
 		return err
 	}
-	took, failed := mix.offer(ctx, capacity/2, b.duration)
+	took, failed := mix.offer(ctx, rate, b.duration)
 	after, err := b.readCounters(ctx)
 	if err != nil {
 		return err
 	}
+	images, err := b.pageImageBytes(ctx, before.wal, after.wal)
+	if err != nil {
+		return err
+	}
+
 	var all []time.Duration
 	for i, op := range mix.operations {
 		all = append(all, took[i]...)
 		b.row(fmt.Sprintf("%s, %d %% of the load", op.name, op.percent), percentiles(took[i]), "–", "–")
 	}
-	b.row(fmt.Sprintf("%.0f/s for %s",
-		capacity/2, b.duration), fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
+	b.row(fmt.Sprintf("%.0f/s for %s, %s", rate, b.duration, when),
+		fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
 		"goal p99 200 ms", times(quantile(all, 0.99), latencyGoal))
+
 	n := int64(max(1, len(all)))
-	b.row(
-		"cost of a request",
-		fmt.Sprintf("nodes %s CPU, PostgreSQL and kernel %s CPU, %.1f transactions, %d bytes of WAL",
-			ms((after.nodes-before.nodes)/time.Duration(n)), ms((after.others-before.others)/time.Duration(n)),
-			float64(after.transactions-before.transactions)/float64(n), (after.wal-before.wal)/n),
-		"–",
-		"–",
-	)
+	cpu := fmt.Sprintf("nodes %s, PostgreSQL %s, load generator %s",
+		ms((after.nodes-before.nodes)/time.Duration(n)),
+		ms((after.postgres-before.postgres)/time.Duration(n)),
+		ms((after.generator-before.generator)/time.Duration(n)))
+	writes := fmt.Sprintf("%.1f transactions, %d bytes of WAL, of which %d are full-page images",
+		float64(after.transactions-before.transactions)/float64(n), (after.wal-before.wal)/n, images/n)
+	b.row("CPU time of a request, "+when, cpu, "–", "–")
+	b.row("database work of a request, "+when, writes, "–", "–")
 	b.row("size", fmt.Sprintf("database %s, nodes %s resident in all",
 		megabytes(after.database), megabytes(after.resident)), "–", "–")
 	return nil
@@ -179,7 +206,8 @@ func (b *clusterBench) row(what, figure, goal, ratio string) {
 
 // clusterCounters are totals since the start, and current sizes in bytes.
 type clusterCounters struct {
-	nodes, others      time.Duration // CPU time; others is the machine's without the nodes and this program
+	nodes, postgres    time.Duration // CPU time
+	generator          time.Duration // does the same work for any binary, so it shows the speed of the host
 	transactions, wal  int64
 	database, resident int64
 }
@@ -188,11 +216,25 @@ func (b *clusterBench) readCounters(ctx context.Context) (c clusterCounters, err
 	if c.nodes, err = b.fleet.cpu(); err != nil {
 		return c, err
 	}
-	c.others = hostTime() - c.nodes - cpuTime()
+	c.postgres, c.generator = procstat.TreeCPU(b.fleet.pg.PID()), cpuTime()
 	for _, m := range b.fleet.members {
 		c.resident += m.resident().all
 	}
 	c.database, c.wal, err = b.fleet.size(ctx)
 	return c, errors.Join(err, b.fleet.db.QueryRow(ctx,
 		`SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()`).Scan(&c.transactions))
+}
+
+// pageImageBytes returns how much of the WAL between two positions consists of full-page images. PostgreSQL logs one
+// when it changes a page for the first time since a checkpoint.
+func (b *clusterBench) pageImageBytes(ctx context.Context, from, to int64) (size int64, err error) {
+	if _, err := b.fleet.db.Exec(ctx, "CREATE EXTENSION IF NOT EXISTS pg_walinspect"); err != nil {
+		return 0, err
+	}
+
+	err = b.fleet.db.QueryRow(ctx, `
+		SELECT sum(fpi_size)::bigint
+		FROM pg_get_wal_stats('0/0'::pg_lsn + $1::bigint, least('0/0'::pg_lsn + $2::bigint, pg_current_wal_flush_lsn()))`,
+		from, to).Scan(&size)
+	return size, err
 }
