@@ -118,6 +118,11 @@ sim: ## Simulate a million schedules of the ownership protocol (SCHEDULES)
 chaos: ## Kill, freeze and partition nodes 1,000 times under load, and check all invariants (CHAOS_FAULTS)
 	@deploy/chaos.sh
 
+.PHONY: soak
+soak: ## Run a cluster under light load and faults for DURATION (default 1h); report availability and growth (SOAKFLAGS)
+	. deploy/goenv.sh && $(PROVIDE) postgres && \
+		$(GO) test -C deploy/e2e -count=1 -vet=off -v -timeout 0 -run '^TestSoak' -soak.duration=$(or $(DURATION),1h) $(SOAKFLAGS)
+
 .PHONY: test-failover
 test-failover: ## Fail PostgreSQL over to a lagging standby under load (FAILOVERS, default 100)
 	$(PROVIDE) postgres && \

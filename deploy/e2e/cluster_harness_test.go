@@ -32,6 +32,7 @@ type clusterOptions struct {
 	fsync   bool   // of PostgreSQL
 	config  string // a configuration file's content, beside the flags
 	crash   bool   // nodes have crash points
+	metrics bool   // nodes have fixed metrics ports
 	standby bool   // PostgreSQL has an asynchronous standby, and the URL names both
 	from    string // the binary that nodes start with; "": the one under test
 }
@@ -60,6 +61,7 @@ type member struct {
 	index        int
 	name, data   string
 	api          string
+	metrics      string // its address; "" unless asked for
 	args         []string
 	crashAt      string // the crash point file; "" without crash points
 	program      string // the binary for its next start
@@ -92,6 +94,10 @@ func newCluster(t *testing.T, o clusterOptions) *cluster {
 		m := c.newMember(t, i)
 		if o.crash {
 			m.crashAt = filepath.Join(m.data, "crash")
+		}
+		if o.metrics {
+			m.metrics = freePort(t)
+			m.args = append(m.args, "--metrics", m.metrics)
 		}
 		m.program = cmp.Or(o.from, binary)
 		c.members = append(c.members, m)

@@ -16,6 +16,9 @@ var (
 	chaosPerRun = flag.Int("chaos.round", 40, "faults between two checks of everything")
 )
 
+// `make soak` sets this flag.
+var soakDuration = flag.Duration("soak.duration", 0, "how long the soak runs; 0: it is skipped")
+
 func longForm() bool { return *chaosFaults > 0 }
 
 // runInParallel marks a test as parallel, since it mostly waits for leases and restarts. In the long form,
@@ -46,7 +49,7 @@ func allowance(limit time.Duration) time.Duration {
 
 // serverEnv is the environment of servers whose memory is not measured. They collect garbage less often.
 func serverEnv() []string {
-	if longForm() {
+	if longForm() || *soakDuration > 0 {
 		return os.Environ()
 	}
 	return append(os.Environ(), "GOGC=400")
