@@ -273,7 +273,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 		return nil, nil
 	}
 	if err != nil {
-		return nil, s.failed(failKeys, sc.Tenant, "keys", err)
+		return nil, s.failedToLoad(sc.Tenant, "keys", err)
 	}
 	stored := make([]string, len(hashes))
 	for i, h := range hashes {

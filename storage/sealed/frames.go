@@ -46,7 +46,7 @@ func (s *Store) sealFrame(
 ) ([]byte, error) {
 	k, err := s.keyCache.get(ctx, tenant)
 	if err != nil {
-		return nil, s.failed(failKeys, tenant, aadKind(streamAAD), err)
+		return nil, s.failedToLoad(tenant, aadKind(streamAAD), err)
 	}
 	aad := frameAAD(streamAAD, n, last)
 	aad[0] = formatOne

@@ -157,7 +157,7 @@ func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key store
 	case err == nil:
 		stored.Key = k.hash("request key", key.Principal, key.Method, key.Key)
 	case !isNoKeys(err): // without keys nothing can have been recorded
-		return storeapi.Idempotency{}, false, s.failed(failKeys, tenant, "keys", err)
+		return storeapi.Idempotency{}, false, s.failedToLoad(tenant, "keys", err)
 	}
 	rec, ok, err := s.Inner.FindIdempotency(ctx, f, stored)
 	if err != nil || !ok {

@@ -163,6 +163,25 @@ func TestI2_KeyCacheIsBounded(t *testing.T) {
 	}
 }
 
+// F4: a restart of the database must not raise the alert for encryption, but a wrong master key must.
+func TestF4_AStoreOutageIsNoEncryptionFailure(t *testing.T) {
+	f := &failures{log: slog.New(slog.DiscardHandler)}
+	for _, outage := range []error{storeapi.ErrUnavailable, storeapi.ErrInDoubt} {
+		if err := f.unreadable("acme", "event", outage); !errors.Is(err, outage) || f.Stats().Failures() != 0 {
+			t.Errorf("%v became %v, and counted %+v", outage, err, f.Stats())
+		}
+	}
+
+	store := &fakeKeyStore{}
+	if _, err := newTestKeyCache(t, store, true).getOrCreate(t.Context(), "acme"); err != nil {
+		t.Fatal(err)
+	}
+	_, err := newTestKeyCache(t, store, true).get(t.Context(), "acme")
+	if err = f.unreadable("acme", "event", err); !errors.Is(err, storeapi.ErrUnavailable) || f.Stats().Keys != 1 {
+		t.Errorf("another master key gave %v, and counted %+v", err, f.Stats())
+	}
+}
+
 // F4: each kind of failure is counted, and logged once a minute. No message contains a key.
 func TestF4_FailuresAreCountedAndLoggedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

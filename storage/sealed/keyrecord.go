@@ -57,7 +57,7 @@ func (c *keyCache) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]by
 	case errors.Is(err, errTampered):
 		return nil, fmt.Errorf("%w: keys of %s, version %d: %w", storeapi.ErrCorrupt, rec.Tenant, rec.Version, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: keys of %s: %w", storeapi.ErrUnavailable, rec.Tenant, err)
+		return nil, fmt.Errorf("%w: keys of %s: %w", errUnwrap, rec.Tenant, err)
 	}
 	return data, nil
 }

@@ -163,7 +163,7 @@ func (s *Store) replaceRows(ctx context.Context, tenant, kind string, list []rep
 	// Unlike keysForWrite, this creates no keys for a tenant that was erased meanwhile.
 	k, err := s.keyCache.get(ctx, tenant)
 	if err != nil {
-		return false, s.failed(failKeys, tenant, "keys", err)
+		return false, s.failedToLoad(tenant, "keys", err)
 	}
 
 	var missed atomic.Bool

@@ -17,7 +17,7 @@ type failure int
 
 const (
 	failSeal      failure = iota // a value could not be encrypted
-	failKeys                     // keys are unavailable: the store failed, or the master key is missing
+	failKeys                     // keys are unavailable: a change of them failed, or the master key is missing
 	failUnknown                  // a value was encrypted with an unknown key
 	failTamper                   // a value was modified or moved
 	failPlain                    // a value is not encrypted
@@ -96,10 +96,28 @@ func (f *failures) unreadable(tenant, what string, err error) error {
 		kind = failPlain
 	case errors.Is(err, errTampered):
 	case !errors.Is(err, storeapi.ErrCorrupt):
-		return f.failed(failKeys, tenant, what, err)
+		return f.failedToLoad(tenant, what, err)
 	}
 	f.count(kind, tenant, what, err)
 	return fmt.Errorf("%w: %s of %s: %w", storeapi.ErrCorrupt, what, tenant, err)
+}
+
+// errUnwrap is the ErrUnavailable of keys that the store has returned, but that the master key did not decrypt.
+var errUnwrap = fmt.Errorf("%w", storeapi.ErrUnavailable)
+
+// isStoreOutage reports whether err says nothing about keys or values, because the store did not answer.
+func isStoreOutage(err error) bool {
+	unanswered := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
+	return unanswered && !errors.Is(err, errUnwrap)
+}
+
+// failedToLoad is like failed, for the keys of an ordinary read or write. It does not count an outage of the store:
+// a single failure pages an operator, while the alert for an outage allows time for a failover.
+func (f *failures) failedToLoad(tenant, what string, err error) error {
+	if isStoreOutage(err) {
+		return err
+	}
+	return f.failed(failKeys, tenant, what, err)
 }
 
 func (f *failures) count(kind failure, tenant, what string, err error) {

@@ -130,7 +130,7 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		s.keyCache.maintain(background, cursor, func(err error) { s.count(failKeys, "", "changes of keys", err) })
+		s.keyCache.maintain(background, cursor, func(err error) { _ = s.failedToLoad("", "changes of keys", err) })
 	})
 	s.stop = func() {
 		cancel()
@@ -254,7 +254,7 @@ func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flag
 func (s *Store) keysForWrite(ctx context.Context, tenant string) (*keys, error) {
 	k, err := s.keyCache.getOrCreate(ctx, tenant)
 	if err != nil {
-		return nil, s.failed(failKeys, tenant, "keys", err)
+		return nil, s.failedToLoad(tenant, "keys", err)
 	}
 	return k, nil
 }
