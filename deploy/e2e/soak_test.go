@@ -102,6 +102,7 @@ func newSoak(t *testing.T) *soak {
 	config := strings.Join([]string{
 		withoutExtras,
 		behindBalancer,
+		"memory: {trim_after: 1m, passivate_after: 2m}", // by default, idle grains would pile up for half the run
 		fmt.Sprintf("fetch: {allow_addresses: [%q]}", share.Listener.Addr()),
 		fmt.Sprintf("backup: {directory: %q, keep: 3, incremental: true}", t.TempDir()),
 		os.Getenv("SOAK_CONFIG"),
@@ -165,6 +166,8 @@ func (s *soak) startModelTraffic() *traffic {
 			shared: tr.bases[base],
 			number: n,
 			random: rand.New(rand.NewPCG(s.cluster.seed, uint64(n))),
+
+			longTexts: n < basesPerTenant, // they keep the worker busy
 		}
 		tr.workers = append(tr.workers, w)
 		tr.running.Go(func() { w.run(s.t.Context(), tr.stop) })

@@ -25,7 +25,8 @@ const (
 
 	// A steady figure may grow by this factor, plus a slack of its own, from the second period to the last.
 	steadyGrowth = 1.25
-	rowSlack     = 150 // the model's documents have 1 to 20 chunks each
+	rowSlack     = 30
+	chunkSlack   = 200 // the model's documents have 1 to 20 chunks each
 
 	// nodeWarmUp is how long a node takes to fill its caches, and to start unloading idle grains.
 	nodeWarmUp = 10 * time.Minute
@@ -35,7 +36,7 @@ const (
 // docs/guides/sizing.md tells operators the same.
 var tableBounds = map[string]string{
 	"events":            "until its knowledge base or tenant is deleted",
-	"snapshots":         "the index of a journal lasts as long as the journal",
+	"snapshots":         "as events for a journal's index, and otherwise as owner",
 	"receipts":          "until the tenant is erased",
 	"owner":             "one row for each name that was ever used",
 	"idempotency":       "72 hours",
@@ -47,6 +48,9 @@ var tableBounds = map[string]string{
 	"node_heartbeat":    "7 days",
 	"usage_lives":       "one row for each day and start of a node",
 	"usage_batches":     "one row for each start of a node",
+	"usage_days":        "a few rows for each tenant and day",
+	"usage_meters":      "a few rows for each tenant, day and meter",
+	"usage_storage":     "a few rows for each tenant and day",
 	"usage_users":       "64 days",
 }
 
@@ -178,6 +182,9 @@ func (t *trends) sampleTables(ctx context.Context) error {
 		figure := t.record("table "+table+": rows", rows)
 		if figure.bound = tableBounds[table]; figure.bound == "" {
 			figure.slack = rowSlack
+		}
+		if table == "chunks" || table == "vectors" {
+			figure.slack = chunkSlack
 		}
 		t.record("table "+table+": kB", size/1000)
 		total += size
