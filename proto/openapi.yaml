@@ -10533,6 +10533,11 @@ components:
           pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
           examples:
             - 90s
+        replicaCount:
+          description: The number of replicas, as in KnowledgeBase.
+          type: integer
+          format: int32
+          minimum: 0
     CreateKnowledgeBaseResponse:
       type: object
       properties:
@@ -12190,6 +12195,7 @@ components:
                       - PERMISSION_DENIED
                       - QUERY_EMPTY
                       - RECEIPT_NOT_FOUND
+                      - REPLICA_LIMIT
                       - REQUEST_INVALID
                       - RESEARCH_NOT_ALLOWED
                       - RESUME_TOKEN_INVALID
@@ -15209,6 +15215,20 @@ components:
             The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
             vectors nor rechunk. Empty if the model stays. Output only.
           type: string
+        replicaCount:
+          description: |-
+            How many other nodes keep a copy of the index, answer searches, and take over without loading.
+            Default: 0. The operator sets the maximum.
+          type: integer
+          format: int32
+          minimum: 0
+        replicas:
+          description: |-
+            The replicas that run now. There are none while the index is unloaded, and fewer than replicaCount if
+            the cluster is too small. Empty for callers who may not see all documents. Output only.
+          type: array
+          items:
+            $ref: "#/components/schemas/Replica"
     KnowledgeBaseResources:
       description: What one knowledge base uses on a node.
       type: object
@@ -15235,6 +15255,10 @@ components:
           description: Its part of NodeResources.recentReloads.
           type: string
           format: int64
+        searchCpuCores:
+          description: The part of cpuCores that is spent on searches, which replicas can share.
+          type: number
+          format: double
     Link:
       description: A hyperlink in a chunk. Its address is not searched, unless the text spells it out.
       type: object
@@ -17113,6 +17137,11 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/KnowledgeBaseResources"
+        replicaSets:
+          description: The replicas of up to 100 knowledge bases that this node owns, those with a problem first.
+          type: array
+          items:
+            $ref: "#/components/schemas/ReplicaSet"
     NodeState:
       description: |-
         The membership state of a node in the cluster view.
@@ -18129,6 +18158,65 @@ components:
         validateOnly:
           description: List the items, and change nothing.
           type: boolean
+    Replica:
+      description: A read-only copy of a knowledge base's index on another node, as the owner last saw it.
+      type: object
+      properties:
+        node:
+          description: "Format: nodes/{node}."
+          type: string
+        state:
+          $ref: "#/components/schemas/ReplicaState"
+        lagRevisions:
+          description: Number of committed revisions that it has yet to apply. It applies them before it answers a search.
+          type: string
+          format: int64
+        lag:
+          description: For how long it has been behind. Unset if it is not.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        searchCount:
+          description: Number of searches that it has answered since it started.
+          type: string
+          format: int64
+        indexBytes:
+          description: Memory that its index holds.
+          type: string
+          format: int64
+    ReplicaSet:
+      description: The replicas of a knowledge base that is in use.
+      type: object
+      properties:
+        tenant:
+          description: "Format: tenants/{tenant}."
+          type: string
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id}."
+          type: string
+        replicas:
+          description: In the order in which they would take over.
+          type: array
+          items:
+            $ref: "#/components/schemas/Replica"
+    ReplicaState:
+      description: |-
+        What a replica is doing. In every state but SERVING, other nodes answer its searches.
+
+        - `REPLICA_STATE_LOADING`: It is loading the index.
+        - `REPLICA_STATE_SERVING`: It answers searches, and can take over from the owner without loading.
+        - `REPLICA_STATE_UNREACHABLE`: Its node does not respond to the owner.
+        - `REPLICA_STATE_NO_MEMORY`: Its node needs the memory for the knowledge bases that it owns. The replica tries again later.
+        - `REPLICA_STATE_FAILED`: It could not load or search the index, and tries again later. Its node's log has the cause.
+      type: string
+      enum:
+        - REPLICA_STATE_UNSPECIFIED
+        - REPLICA_STATE_LOADING
+        - REPLICA_STATE_SERVING
+        - REPLICA_STATE_UNREACHABLE
+        - REPLICA_STATE_NO_MEMORY
+        - REPLICA_STATE_FAILED
     ReprocessDocumentRequest:
       type: object
       required:
@@ -18940,7 +19028,8 @@ components:
             A stable code: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH,
             STARTING, COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. A backlog
             that more nodes would not shorten is LIMITED_BY_TENANT, LIMITED_BY_SERVICE, LIMITED_BY_OWNER or
-            NODES_DIFFER. Later versions may add values.
+            NODES_DIFFER. REPLICA_WOULD_HELP names a knowledge base whose searches keep its node busy. Later
+            versions may add values.
           type: string
         message:
           description: Human-readable explanation, including the measurements.
@@ -20902,7 +20991,7 @@ components:
         updateMask:
           description: |-
             The fields to update: displayName, description, labels, expireAfterIdle, keepVersions,
-            workspace, retention, retention.maxAge, retention.from, config, config.chunking,
+            replicaCount, workspace, retention, retention.maxAge, retention.from, config, config.chunking,
             config.embedding, config.retrieval, or a single setting such as config.retrieval.topN. A
             listed field that is unset is cleared.
           type: string

@@ -32,6 +32,7 @@ export * from "./gen/granary/v1/order_pb.js";
 export * from "./gen/granary/v1/provisioning_pb.js";
 export * from "./gen/granary/v1/quality_pb.js";
 export * from "./gen/granary/v1/record_import_pb.js";
+export * from "./gen/granary/v1/replica_pb.js";
 export * from "./gen/granary/v1/scaling_pb.js";
 export * from "./gen/granary/v1/search_pb.js";
 export * from "./gen/granary/v1/site_pb.js";

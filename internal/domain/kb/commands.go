@@ -51,6 +51,7 @@ type Patch struct {
 	Idle        time.Duration // idle time after which it is deleted; 0 means never
 
 	KeepVersions time.Duration // retention of replaced versions
+	Replicas     int
 }
 
 // Create decides a new incarnation.
@@ -83,6 +84,7 @@ func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 		Labels:       p.Labels,
 		Idle:         p.Idle,
 		KeepVersions: p.KeepVersions,
+		Replicas:     p.Replicas,
 	}}, nil
 }
 
@@ -104,6 +106,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		Labels:        k.labels,
 		Idle:          k.idle,
 		KeepVersions:  k.Versions.retention.For,
+		Replicas:      k.replicas,
 	}
 	for _, path := range mask {
 		switch path {
@@ -117,6 +120,8 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 			e.Idle = p.Idle
 		case "keep_versions":
 			e.KeepVersions = p.KeepVersions
+		case "replica_count":
+			e.Replicas = p.Replicas
 		case "retention", "retention.max_age", "retention.from":
 			e.Retention.set(path, p.Retention)
 		default:

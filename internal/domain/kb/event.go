@@ -26,6 +26,7 @@ type (
 		Idle   time.Duration     `json:"idle,omitempty"` // idle time after which it is deleted
 
 		KeepVersions time.Duration `json:"keep_versions,omitempty"`
+		Replicas     int           `json:"replicas,omitempty"`
 	}
 	// Imported records that the archive import is complete.
 	Imported struct{}
@@ -44,6 +45,7 @@ type (
 		Idle   time.Duration     `json:"idle,omitempty"`
 
 		KeepVersions time.Duration `json:"keep_versions,omitempty"`
+		Replicas     int           `json:"replicas,omitempty"`
 	}
 	// Placed puts the knowledge base into a workspace; without one it is in [DefaultWorkspace].
 	Placed struct {

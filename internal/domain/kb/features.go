@@ -67,6 +67,7 @@ const (
 	FeaturePrefixedModels
 	FeatureWarningsFilter
 	FeatureIdentities
+	FeatureReplicas
 
 	FeatureLiveRestore
 
@@ -144,6 +145,7 @@ var features = [featureCount]struct {
 	FeatureTableDeclarations: {FormatSeventh, "declarations of tables"},
 	FeaturePrefixedModels:    {FormatSeventh, "the prefixes of EmbeddingGemma and Qwen3 Embedding"},
 	FeatureWarningsFilter:    {FormatSeventh, "selecting the documents that have warnings"},
+	FeatureReplicas:          {FormatSeventh, "replicas"},
 
 	FeatureIdentities: {
 		FormatSeventh,

@@ -39,6 +39,7 @@ type KB struct {
 	configVersion int64  // rises with each Updated
 	workspace     string // "": DefaultWorkspace
 	labels        map[string]string
+	replicas      int
 	idle          time.Duration // idle time after which it is deleted; 0 means never
 	idleFrom      time.Time     // when that was set
 	listed        bool          // registered with the tenant
@@ -247,6 +248,7 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	k.Generations.state = firstGeneration(e.Model, e.Vectors)
 	k.Versions.retention = versionRetention{For: e.KeepVersions, Oldest: seq}
 	k.labels = cloneOrNil(e.Labels)
+	k.replicas = e.Replicas
 	k.setIdle(e.Idle, at)
 	return nil
 }
@@ -255,12 +257,16 @@ func (k *KB) applyUpdated(e *Updated, at time.Time) {
 	k.name, k.descr, k.config, k.configVersion, k.updated = e.DisplayName, e.Description, e.Config, e.ConfigVersion, at
 	k.Versions.retention.For = e.KeepVersions
 	k.labels = cloneOrNil(e.Labels)
+	k.replicas = e.Replicas
 	k.setIdle(e.Idle, at)
 	if e.Model != "" {
 		k.Generations.state.Serving.Model = e.Model
 	}
 	k.Documents.setRetention(e.Retention)
 }
+
+// Replicas returns how many nodes besides the owner should keep the index.
+func (k *KB) Replicas() int { return k.replicas }
 
 // ResetTo makes this the state of an erased name: nothing but its revision.
 func (k *KB) ResetTo(revision int64) {

@@ -40,6 +40,7 @@ type image struct {
 	Filling       InitialLoad     `json:"filling,omitzero"`
 
 	Labels   map[string]string `json:"labels,omitempty"`
+	Replicas int               `json:"replicas,omitempty"`
 	Idle     time.Duration     `json:"idle,omitempty"`
 	IdleFrom time.Time         `json:"idle_from,omitzero"`
 	Keeping  versionRetention  `json:"keeping,omitzero"`
@@ -91,6 +92,7 @@ func (k *KB) image() image {
 		Filling:       k.initialLoad,
 		Feedback:      k.Evaluation.feedback,
 		Labels:        k.labels,
+		Replicas:      k.replicas,
 		Idle:          k.idle,
 		IdleFrom:      k.idleFrom,
 		Tests:         k.Evaluation.tests,
@@ -138,6 +140,7 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	k.phase, k.revision, k.firstSeq, k.uid, k.importing, k.erasure = im.Phase, im.Revision, im.FirstSeq, im.UID, im.Importing, im.Erasure
 	k.name, k.descr, k.labels, k.workspace, k.listed = im.DisplayName, im.Description, im.Labels, im.Workspace, im.Listed
 	k.config, k.configVersion, k.idle, k.idleFrom = im.Config, im.ConfigVersion, im.Idle, im.IdleFrom
+	k.replicas = im.Replicas
 	k.created, k.updated, k.changed, k.initialLoad = im.Created, im.Updated, im.Changed, im.Filling
 	k.Documents.retention, k.Connectors.list, k.Versions.retention = im.Retention, im.Sites, im.Keeping
 	k.Evaluation.feedback, k.Evaluation.tests, k.Evaluation.remarks = im.Feedback, im.Tests, im.Remarks

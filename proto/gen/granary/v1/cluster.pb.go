@@ -2044,8 +2044,10 @@ type NodeResources struct {
 	Thrashing bool `protobuf:"varint,5,opt,name=thrashing,proto3" json:"thrashing,omitempty"`
 	// The 20 knowledge bases that use the most CPU time, and the 20 that need the most memory.
 	KnowledgeBases []*KnowledgeBaseResources `protobuf:"bytes,6,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The replicas of up to 100 knowledge bases that this node owns, those with a problem first.
+	ReplicaSets   []*ReplicaSet `protobuf:"bytes,7,rep,name=replica_sets,json=replicaSets,proto3" json:"replica_sets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeResources) Reset() {
@@ -2120,6 +2122,13 @@ func (x *NodeResources) GetKnowledgeBases() []*KnowledgeBaseResources {
 	return nil
 }
 
+func (x *NodeResources) GetReplicaSets() []*ReplicaSet {
+	if x != nil {
+		return x.ReplicaSets
+	}
+	return nil
+}
+
 // What one knowledge base uses on a node.
 type KnowledgeBaseResources struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2135,8 +2144,10 @@ type KnowledgeBaseResources struct {
 	WorkingSetBytes int64 `protobuf:"varint,5,opt,name=working_set_bytes,json=workingSetBytes,proto3" json:"working_set_bytes,omitempty"`
 	// Its part of NodeResources.recent_reloads.
 	RecentReloads int64 `protobuf:"varint,6,opt,name=recent_reloads,json=recentReloads,proto3" json:"recent_reloads,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The part of cpu_cores that is spent on searches, which replicas can share.
+	SearchCpuCores float64 `protobuf:"fixed64,7,opt,name=search_cpu_cores,json=searchCpuCores,proto3" json:"search_cpu_cores,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *KnowledgeBaseResources) Reset() {
@@ -2207,6 +2218,13 @@ func (x *KnowledgeBaseResources) GetWorkingSetBytes() int64 {
 func (x *KnowledgeBaseResources) GetRecentReloads() int64 {
 	if x != nil {
 		return x.RecentReloads
+	}
+	return 0
+}
+
+func (x *KnowledgeBaseResources) GetSearchCpuCores() float64 {
+	if x != nil {
+		return x.SearchCpuCores
 	}
 	return 0
 }
@@ -4162,7 +4180,7 @@ var File_granary_v1_cluster_proto protoreflect.FileDescriptor
 const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/cluster.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x1bgranary/v1/permission.proto\x1a\x18granary/v1/scaling.proto\"\xfb\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x1bgranary/v1/permission.proto\x1a\x18granary/v1/replica.proto\x1a\x18granary/v1/scaling.proto\"\xfb\x04\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1f\n" +
@@ -4309,7 +4327,7 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x10more_activations\x18\x03 \x01(\bR\x0fmoreActivations\x123\n" +
 	"\x06builds\x18\x04 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\x12!\n" +
 	"\fqueue_length\x18\x05 \x01(\x03R\vqueueLength\x128\n" +
-	"\tresources\x18\xb4\x06 \x01(\v2\x19.granary.v1.NodeResourcesR\tresources\"\x9a\x02\n" +
+	"\tresources\x18\xb4\x06 \x01(\v2\x19.granary.v1.NodeResourcesR\tresources\"\xd5\x02\n" +
 	"\rNodeResources\x12*\n" +
 	"\x11index_limit_bytes\x18\x01 \x01(\x03R\x0findexLimitBytes\x12\x1f\n" +
 	"\vindex_bytes\x18\x02 \x01(\x03R\n" +
@@ -4317,7 +4335,8 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x11working_set_bytes\x18\x03 \x01(\x03R\x0fworkingSetBytes\x12%\n" +
 	"\x0erecent_reloads\x18\x04 \x01(\x03R\rrecentReloads\x12\x1c\n" +
 	"\tthrashing\x18\x05 \x01(\bR\tthrashing\x12K\n" +
-	"\x0fknowledge_bases\x18\x06 \x03(\v2\".granary.v1.KnowledgeBaseResourcesR\x0eknowledgeBases\"\xe8\x01\n" +
+	"\x0fknowledge_bases\x18\x06 \x03(\v2\".granary.v1.KnowledgeBaseResourcesR\x0eknowledgeBases\x129\n" +
+	"\freplica_sets\x18\a \x03(\v2\x16.granary.v1.ReplicaSetR\vreplicaSets\"\x92\x02\n" +
 	"\x16KnowledgeBaseResources\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12%\n" +
 	"\x0eknowledge_base\x18\x02 \x01(\tR\rknowledgeBase\x12\x1b\n" +
@@ -4325,7 +4344,8 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\vindex_bytes\x18\x04 \x01(\x03R\n" +
 	"indexBytes\x12*\n" +
 	"\x11working_set_bytes\x18\x05 \x01(\x03R\x0fworkingSetBytes\x12%\n" +
-	"\x0erecent_reloads\x18\x06 \x01(\x03R\rrecentReloads\"\x82\x03\n" +
+	"\x0erecent_reloads\x18\x06 \x01(\x03R\rrecentReloads\x12(\n" +
+	"\x10search_cpu_cores\x18\a \x01(\x01R\x0esearchCpuCores\"\x82\x03\n" +
 	"\x0fGenerationBuild\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12%\n" +
 	"\x0eknowledge_base\x18\x02 \x01(\tR\rknowledgeBase\x12\x16\n" +
@@ -4599,9 +4619,10 @@ var file_granary_v1_cluster_proto_goTypes = []any{
 	(*AcknowledgeRewindResponse)(nil), // 56: granary.v1.AcknowledgeRewindResponse
 	(*durationpb.Duration)(nil),       // 57: google.protobuf.Duration
 	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
-	(GenerationState)(0),              // 59: granary.v1.GenerationState
-	(*GetScalingPlanRequest)(nil),     // 60: granary.v1.GetScalingPlanRequest
-	(*GetScalingPlanResponse)(nil),    // 61: granary.v1.GetScalingPlanResponse
+	(*ReplicaSet)(nil),                // 59: granary.v1.ReplicaSet
+	(GenerationState)(0),              // 60: granary.v1.GenerationState
+	(*GetScalingPlanRequest)(nil),     // 61: granary.v1.GetScalingPlanRequest
+	(*GetScalingPlanResponse)(nil),    // 62: granary.v1.GetScalingPlanResponse
 }
 var file_granary_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Node.state:type_name -> granary.v1.NodeState
@@ -4636,60 +4657,61 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	29, // 29: granary.v1.MappedNode.builds:type_name -> granary.v1.GenerationBuild
 	27, // 30: granary.v1.MappedNode.resources:type_name -> granary.v1.NodeResources
 	28, // 31: granary.v1.NodeResources.knowledge_bases:type_name -> granary.v1.KnowledgeBaseResources
-	59, // 32: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
-	58, // 33: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
-	30, // 34: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
-	35, // 35: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
-	35, // 36: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
-	35, // 37: granary.v1.GetUsageReportResponse.tenants:type_name -> granary.v1.UsageFigures
-	40, // 38: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
-	40, // 39: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
-	41, // 40: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
-	58, // 41: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
-	44, // 42: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
-	4,  // 43: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
-	58, // 44: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
-	6,  // 45: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
-	11, // 46: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
-	14, // 47: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
-	17, // 48: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
-	22, // 49: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
-	24, // 50: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
-	31, // 51: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
-	60, // 52: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
-	33, // 53: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
-	36, // 54: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
-	38, // 55: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
-	42, // 56: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
-	45, // 57: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
-	47, // 58: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
-	49, // 59: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
-	51, // 60: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
-	53, // 61: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
-	55, // 62: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
-	7,  // 63: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
-	12, // 64: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
-	15, // 65: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
-	18, // 66: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
-	23, // 67: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
-	25, // 68: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
-	32, // 69: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
-	61, // 70: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
-	34, // 71: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
-	37, // 72: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
-	39, // 73: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
-	43, // 74: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
-	46, // 75: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
-	48, // 76: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
-	50, // 77: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
-	52, // 78: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
-	54, // 79: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
-	56, // 80: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
-	63, // [63:81] is the sub-list for method output_type
-	45, // [45:63] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	59, // 32: granary.v1.NodeResources.replica_sets:type_name -> granary.v1.ReplicaSet
+	60, // 33: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
+	58, // 34: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
+	30, // 35: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
+	35, // 36: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
+	35, // 37: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
+	35, // 38: granary.v1.GetUsageReportResponse.tenants:type_name -> granary.v1.UsageFigures
+	40, // 39: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
+	40, // 40: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
+	41, // 41: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
+	58, // 42: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
+	44, // 43: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
+	4,  // 44: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
+	58, // 45: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
+	6,  // 46: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
+	11, // 47: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
+	14, // 48: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
+	17, // 49: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
+	22, // 50: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
+	24, // 51: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
+	31, // 52: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
+	61, // 53: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
+	33, // 54: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
+	36, // 55: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
+	38, // 56: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
+	42, // 57: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
+	45, // 58: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
+	47, // 59: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
+	49, // 60: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
+	51, // 61: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
+	53, // 62: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
+	55, // 63: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
+	7,  // 64: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
+	12, // 65: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
+	15, // 66: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
+	18, // 67: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
+	23, // 68: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
+	25, // 69: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
+	32, // 70: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
+	62, // 71: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
+	34, // 72: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
+	37, // 73: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
+	39, // 74: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
+	43, // 75: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
+	46, // 76: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
+	48, // 77: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
+	50, // 78: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
+	52, // 79: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
+	54, // 80: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
+	56, // 81: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
+	64, // [64:82] is the sub-list for method output_type
+	46, // [46:64] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_cluster_proto_init() }
@@ -4699,6 +4721,7 @@ func file_granary_v1_cluster_proto_init() {
 	}
 	file_granary_v1_knowledge_base_proto_init()
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_replica_proto_init()
 	file_granary_v1_scaling_proto_init()
 	file_granary_v1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
 	file_granary_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{}

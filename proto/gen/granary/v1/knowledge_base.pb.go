@@ -627,7 +627,13 @@ type KnowledgeBase struct {
 	Throughput *Throughput `protobuf:"bytes,830,opt,name=throughput,proto3" json:"throughput,omitempty"`
 	// The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
 	// vectors nor rechunk. Empty if the model stays. Output only.
-	ReindexModel  string `protobuf:"bytes,831,opt,name=reindex_model,json=reindexModel,proto3" json:"reindex_model,omitempty"`
+	ReindexModel string `protobuf:"bytes,831,opt,name=reindex_model,json=reindexModel,proto3" json:"reindex_model,omitempty"`
+	// How many other nodes keep a copy of the index, answer searches, and take over without loading.
+	// Default: 0. The operator sets the maximum.
+	ReplicaCount int32 `protobuf:"varint,30,opt,name=replica_count,json=replicaCount,proto3" json:"replica_count,omitempty"`
+	// The replicas that run now. There are none while the index is unloaded, and fewer than replica_count if
+	// the cluster is too small. Empty for callers who may not see all documents. Output only.
+	Replicas      []*Replica `protobuf:"bytes,31,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -858,6 +864,20 @@ func (x *KnowledgeBase) GetReindexModel() string {
 	return ""
 }
 
+func (x *KnowledgeBase) GetReplicaCount() int32 {
+	if x != nil {
+		return x.ReplicaCount
+	}
+	return 0
+}
+
+func (x *KnowledgeBase) GetReplicas() []*Replica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 // How far the index of records follows their fields and FieldsConfig.
 type RecordStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -961,7 +981,9 @@ type CreateKnowledgeBaseRequest struct {
 	Labels          map[string]string    `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ExpireAfterIdle *durationpb.Duration `protobuf:"bytes,22,opt,name=expire_after_idle,json=expireAfterIdle,proto3" json:"expire_after_idle,omitempty"`
 	// How long previous document versions are retained, as in KnowledgeBase.
-	KeepVersions  *durationpb.Duration `protobuf:"bytes,23,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	KeepVersions *durationpb.Duration `protobuf:"bytes,23,opt,name=keep_versions,json=keepVersions,proto3" json:"keep_versions,omitempty"`
+	// The number of replicas, as in KnowledgeBase.
+	ReplicaCount  int32 `protobuf:"varint,24,opt,name=replica_count,json=replicaCount,proto3" json:"replica_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,6 +1093,13 @@ func (x *CreateKnowledgeBaseRequest) GetKeepVersions() *durationpb.Duration {
 		return x.KeepVersions
 	}
 	return nil
+}
+
+func (x *CreateKnowledgeBaseRequest) GetReplicaCount() int32 {
+	if x != nil {
+		return x.ReplicaCount
+	}
+	return 0
 }
 
 type CreateKnowledgeBaseResponse struct {
@@ -1474,7 +1503,7 @@ type UpdateKnowledgeBaseRequest struct {
 	// one.
 	KnowledgeBase *KnowledgeBase `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// The fields to update: display_name, description, labels, expire_after_idle, keep_versions,
-	// workspace, retention, retention.max_age, retention.from, config, config.chunking,
+	// replica_count, workspace, retention, retention.max_age, retention.from, config, config.chunking,
 	// config.embedding, config.retrieval, or a single setting such as config.retrieval.top_n. A
 	// listed field that is unset is cleared.
 	UpdateMask   *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
@@ -2097,7 +2126,7 @@ var File_granary_v1_knowledge_base_proto protoreflect.FileDescriptor
 const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"\x1fgranary/v1/knowledge_base.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xe0\x05\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x18granary/v1/replica.proto\"\xe0\x05\n" +
 	"\n" +
 	"Generation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x121\n" +
@@ -2137,7 +2166,7 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xe9\f\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xc8\r\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
@@ -2174,7 +2203,9 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"throughput\x18\xbe\x06 \x01(\v2\x16.granary.v1.ThroughputR\n" +
 	"throughput\x12$\n" +
-	"\rreindex_model\x18\xbf\x06 \x01(\tR\freindexModel\x1aA\n" +
+	"\rreindex_model\x18\xbf\x06 \x01(\tR\freindexModel\x12,\n" +
+	"\rreplica_count\x18\x1e \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\freplicaCount\x12/\n" +
+	"\breplicas\x18\x1f \x03(\v2\x13.granary.v1.ReplicaR\breplicas\x1aA\n" +
 	"\x13DocumentCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
@@ -2187,7 +2218,7 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x0ewithheld_count\x18\x03 \x01(\x03R\rwithheldCount\x12\x1f\n" +
 	"\vtext_fields\x18\x04 \x03(\tR\n" +
 	"textFields\x12)\n" +
-	"\x10unprepared_count\x18\x05 \x01(\x03R\x0funpreparedCount\"\x9e\x06\n" +
+	"\x10unprepared_count\x18\x05 \x01(\x03R\x0funpreparedCount\"\xcc\x06\n" +
 	"\x1aCreateKnowledgeBaseRequest\x12V\n" +
 	"\x11knowledge_base_id\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0fknowledgeBaseId\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12*\n" +
@@ -2200,7 +2231,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\tretention\x18\x14 \x01(\v2\x15.granary.v1.RetentionR\tretention\x12n\n" +
 	"\x06labels\x18\x15 \x03(\v22.granary.v1.CreateKnowledgeBaseRequest.LabelsEntryB\"\xbaH\x1f\x9a\x01\x1c\x10\x10\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$*\x05r\x03\x18\x80\x04R\x06labels\x12Y\n" +
 	"\x11expire_after_idle\x18\x16 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b<R\x0fexpireAfterIdle\x12R\n" +
-	"\rkeep_versions\x18\x17 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\fkeepVersions\x1a9\n" +
+	"\rkeep_versions\x18\x17 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\fkeepVersions\x12,\n" +
+	"\rreplica_count\x18\x18 \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\freplicaCount\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"_\n" +
@@ -2358,15 +2390,16 @@ var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(*Config)(nil),                        // 34: granary.v1.Config
 	(*EffectiveConfig)(nil),               // 35: granary.v1.EffectiveConfig
 	(*History)(nil),                       // 36: granary.v1.History
-	(ListOrder)(0),                        // 37: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),         // 38: google.protobuf.FieldMask
-	(*CheckKnowledgeBaseRequest)(nil),     // 39: granary.v1.CheckKnowledgeBaseRequest
-	(*ListRevisionsRequest)(nil),          // 40: granary.v1.ListRevisionsRequest
-	(*RestoreKnowledgeBaseRequest)(nil),   // 41: granary.v1.RestoreKnowledgeBaseRequest
-	(*CheckKnowledgeBaseResponse)(nil),    // 42: granary.v1.CheckKnowledgeBaseResponse
-	(*emptypb.Empty)(nil),                 // 43: google.protobuf.Empty
-	(*ListRevisionsResponse)(nil),         // 44: granary.v1.ListRevisionsResponse
-	(*RestoreKnowledgeBaseResponse)(nil),  // 45: granary.v1.RestoreKnowledgeBaseResponse
+	(*Replica)(nil),                       // 37: granary.v1.Replica
+	(ListOrder)(0),                        // 38: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),         // 39: google.protobuf.FieldMask
+	(*CheckKnowledgeBaseRequest)(nil),     // 40: granary.v1.CheckKnowledgeBaseRequest
+	(*ListRevisionsRequest)(nil),          // 41: granary.v1.ListRevisionsRequest
+	(*RestoreKnowledgeBaseRequest)(nil),   // 42: granary.v1.RestoreKnowledgeBaseRequest
+	(*CheckKnowledgeBaseResponse)(nil),    // 43: granary.v1.CheckKnowledgeBaseResponse
+	(*emptypb.Empty)(nil),                 // 44: google.protobuf.Empty
+	(*ListRevisionsResponse)(nil),         // 45: granary.v1.ListRevisionsResponse
+	(*RestoreKnowledgeBaseResponse)(nil),  // 46: granary.v1.RestoreKnowledgeBaseResponse
 }
 var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Generation.state:type_name -> granary.v1.GenerationState
@@ -2396,54 +2429,55 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	36, // 24: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
 	8,  // 25: granary.v1.KnowledgeBase.records:type_name -> granary.v1.RecordStatus
 	4,  // 26: granary.v1.KnowledgeBase.throughput:type_name -> granary.v1.Throughput
-	34, // 27: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	6,  // 28: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	30, // 29: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	33, // 30: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	33, // 31: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
-	7,  // 32: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 33: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	37, // 34: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	7,  // 35: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	7,  // 36: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	38, // 37: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	7,  // 38: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 39: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 40: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	7,  // 41: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 42: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 43: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,  // 44: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	11, // 45: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	15, // 46: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
-	39, // 47: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	13, // 48: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	17, // 49: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	19, // 50: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	20, // 51: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	22, // 52: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	24, // 53: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	26, // 54: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	40, // 55: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	41, // 56: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	10, // 57: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	12, // 58: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	16, // 59: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
-	42, // 60: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	14, // 61: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	18, // 62: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	43, // 63: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	21, // 64: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	23, // 65: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	25, // 66: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	27, // 67: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	44, // 68: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	45, // 69: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	57, // [57:70] is the sub-list for method output_type
-	44, // [44:57] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	37, // 27: granary.v1.KnowledgeBase.replicas:type_name -> granary.v1.Replica
+	34, // 28: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	6,  // 29: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	30, // 30: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	33, // 31: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	33, // 32: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	7,  // 33: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 34: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	38, // 35: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	7,  // 36: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	7,  // 37: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	39, // 38: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	7,  // 39: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 40: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 41: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	7,  // 42: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 43: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 44: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	9,  // 45: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	11, // 46: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	15, // 47: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	40, // 48: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	13, // 49: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	17, // 50: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	19, // 51: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	20, // 52: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	22, // 53: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	24, // 54: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	26, // 55: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	41, // 56: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	42, // 57: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	10, // 58: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	12, // 59: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	16, // 60: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	43, // 61: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	14, // 62: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	18, // 63: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	44, // 64: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	21, // 65: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	23, // 66: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	25, // 67: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	27, // 68: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	45, // 69: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	46, // 70: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	58, // [58:71] is the sub-list for method output_type
+	45, // [45:58] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }
@@ -2456,6 +2490,7 @@ func file_granary_v1_knowledge_base_proto_init() {
 	file_granary_v1_history_proto_init()
 	file_granary_v1_order_proto_init()
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_replica_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

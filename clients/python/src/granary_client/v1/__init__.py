@@ -4,11 +4,12 @@
 from .app import ConnectedApp, DescribeAuthorizationRequest, DescribeAuthorizationResponse, DecideAuthorizationRequest, DecideAuthorizationResponse, ListConnectedAppsRequest, ListConnectedAppsResponse, DisconnectAppRequest, AppCredentials, IssueAppTokensRequest, IssueAppTokensResponse, RevokeAppTokenRequest
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, PublicKey, PublicKeyLimits, CreatePublicKeyRequest, CreatePublicKeyResponse, UpdatePublicKeyRequest, UpdatePublicKeyResponse, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
 from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
+from .config import SearchMode, Fusion, ConfigLayer, VisionPages, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
+from .replica import ReplicaState, Replica, ReplicaSet
 from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
 from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
-from .config import SearchMode, Fusion, ConfigLayer, VisionPages, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
 from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
@@ -103,6 +104,22 @@ __all__ = [
     "BeginTestSignInResponse",
     "FinishTestSignInRequest",
     "FinishTestSignInResponse",
+    "SearchMode",
+    "Fusion",
+    "ConfigLayer",
+    "VisionPages",
+    "Config",
+    "FieldsConfig",
+    "ChunkingConfig",
+    "AssistantConfig",
+    "EmbeddingConfig",
+    "RetrievalConfig",
+    "EffectiveConfig",
+    "FiguresConfig",
+    "VisionConfig",
+    "ReplicaState",
+    "Replica",
+    "ReplicaSet",
     "AccessRule",
     "AllowList",
     "AccessRuleEdit",
@@ -138,19 +155,6 @@ __all__ = [
     "UnknownKey",
     "CheckKnowledgeBaseRequest",
     "CheckKnowledgeBaseResponse",
-    "SearchMode",
-    "Fusion",
-    "ConfigLayer",
-    "VisionPages",
-    "Config",
-    "FieldsConfig",
-    "ChunkingConfig",
-    "AssistantConfig",
-    "EmbeddingConfig",
-    "RetrievalConfig",
-    "EffectiveConfig",
-    "FiguresConfig",
-    "VisionConfig",
     "Box",
     "Figure",
     "TimeRange",

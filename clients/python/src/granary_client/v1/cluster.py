@@ -6,6 +6,7 @@ import datetime
 
 from .._message import Enum, Message
 from .knowledge_base import GenerationState
+from .replica import ReplicaSet
 
 
 class NodeState(Enum):
@@ -398,6 +399,8 @@ class NodeResources(Message):
     thrashing: bool = False
     # The 20 knowledge bases that use the most CPU time, and the 20 that need the most memory.
     knowledge_bases: list[KnowledgeBaseResources] = []
+    # The replicas of up to 100 knowledge bases that this node owns, those with a problem first.
+    replica_sets: list[ReplicaSet] = []
 
 
 class KnowledgeBaseResources(Message):
@@ -415,6 +418,8 @@ class KnowledgeBaseResources(Message):
     working_set_bytes: int = 0
     # Its part of NodeResources.recent_reloads.
     recent_reloads: int = 0
+    # The part of cpu_cores that is spent on searches, which replicas can share.
+    search_cpu_cores: float = 0.0
 
 
 class GenerationBuild(Message):

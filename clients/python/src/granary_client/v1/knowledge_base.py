@@ -8,6 +8,7 @@ from .._message import Enum, FieldMask, Message
 from .config import ChunkingConfig, Config, EffectiveConfig
 from .history import History
 from .order import ListOrder
+from .replica import Replica
 
 
 class GenerationState(Enum):
@@ -184,6 +185,12 @@ class KnowledgeBase(Message):
     # The embedding model that RebuildKnowledgeBase switches to if its request sets neither model,
     # vectors nor rechunk. Empty if the model stays. Output only.
     reindex_model: str = ""
+    # How many other nodes keep a copy of the index, answer searches, and take over without loading.
+    # Default: 0. The operator sets the maximum.
+    replica_count: int = 0
+    # The replicas that run now. There are none while the index is unloaded, and fewer than replica_count if
+    # the cluster is too small. Empty for callers who may not see all documents. Output only.
+    replicas: list[Replica] = []
 
 
 class RecordStatus(Message):
@@ -224,6 +231,8 @@ class CreateKnowledgeBaseRequest(Message):
     expire_after_idle: datetime.timedelta | None = None
     # How long previous document versions are retained, as in KnowledgeBase.
     keep_versions: datetime.timedelta | None = None
+    # The number of replicas, as in KnowledgeBase.
+    replica_count: int = 0
 
 
 class CreateKnowledgeBaseResponse(Message):
@@ -299,7 +308,7 @@ class UpdateKnowledgeBaseRequest(Message):
     # one.
     knowledge_base: KnowledgeBase | None = None
     # The fields to update: display_name, description, labels, expire_after_idle, keep_versions,
-    # workspace, retention, retention.max_age, retention.from, config, config.chunking,
+    # replica_count, workspace, retention, retention.max_age, retention.from, config, config.chunking,
     # config.embedding, config.retrieval, or a single setting such as config.retrieval.top_n. A
     # listed field that is unset is cleared.
     update_mask: FieldMask | None = None

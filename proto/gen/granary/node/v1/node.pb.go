@@ -2950,6 +2950,8 @@ type KnowledgeBaseCall struct {
 	QueryEmbeddings []*QueryEmbedding `protobuf:"bytes,210,rep,name=query_embeddings,json=queryEmbeddings,proto3" json:"query_embeddings,omitempty"`
 	// Set if the search is a part of a paged search, or of one in several knowledge bases.
 	SearchPart *SearchPart `protobuf:"bytes,220,opt,name=search_part,json=searchPart,proto3" json:"search_part,omitempty"`
+	// In place of an operation, in a call to a replica.
+	ReplicaControl *ReplicaControl `protobuf:"bytes,1200,opt,name=replica_control,json=replicaControl,proto3" json:"replica_control,omitempty"`
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*KnowledgeBaseCall_Create
@@ -2987,6 +2989,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ReadEvents
 	//	*KnowledgeBaseCall_Wake
 	//	*KnowledgeBaseCall_TenantChanged
+	//	*KnowledgeBaseCall_ReadIndex
+	//	*KnowledgeBaseCall_ReadRescoringVectors
 	//	*KnowledgeBaseCall_ReadExport
 	//	*KnowledgeBaseCall_BeginImport
 	//	*KnowledgeBaseCall_ReserveForRestore
@@ -3115,6 +3119,13 @@ func (x *KnowledgeBaseCall) GetQueryEmbeddings() []*QueryEmbedding {
 func (x *KnowledgeBaseCall) GetSearchPart() *SearchPart {
 	if x != nil {
 		return x.SearchPart
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReplicaControl() *ReplicaControl {
+	if x != nil {
+		return x.ReplicaControl
 	}
 	return nil
 }
@@ -3436,6 +3447,24 @@ func (x *KnowledgeBaseCall) GetTenantChanged() *TenantSettings {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_TenantChanged); ok {
 			return x.TenantChanged
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReadIndex() *ReadIndex {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReadIndex); ok {
+			return x.ReadIndex
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReadRescoringVectors() *RescoringVectors {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReadRescoringVectors); ok {
+			return x.ReadRescoringVectors
 		}
 	}
 	return nil
@@ -4208,6 +4237,14 @@ type KnowledgeBaseCall_TenantChanged struct {
 	TenantChanged *TenantSettings `protobuf:"bytes,17,opt,name=tenant_changed,json=tenantChanged,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_ReadIndex struct {
+	ReadIndex *ReadIndex `protobuf:"bytes,1201,opt,name=read_index,json=readIndex,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ReadRescoringVectors struct {
+	ReadRescoringVectors *RescoringVectors `protobuf:"bytes,1202,opt,name=read_rescoring_vectors,json=readRescoringVectors,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ReadExport struct {
 	ReadExport *ReadExport `protobuf:"bytes,23,opt,name=read_export,json=readExport,proto3,oneof"`
 }
@@ -4553,6 +4590,10 @@ func (*KnowledgeBaseCall_ReadEvents) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_Wake) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_TenantChanged) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReadIndex) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReadRescoringVectors) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ReadExport) isKnowledgeBaseCall_Operation() {}
 
@@ -5199,6 +5240,8 @@ type KnowledgeBaseReply struct {
 	SearchSurvey *SearchSurvey `protobuf:"bytes,220,opt,name=search_survey,json=searchSurvey,proto3" json:"search_survey,omitempty"`
 	// One for each hit of a search in several knowledge bases.
 	HitSignals []*HitSignals `protobuf:"bytes,221,rep,name=hit_signals,json=hitSignals,proto3" json:"hit_signals,omitempty"`
+	// After a search, if the knowledge base has replicas that serve.
+	SearchRoute *SearchRoute `protobuf:"bytes,1203,opt,name=search_route,json=searchRoute,proto3" json:"search_route,omitempty"`
 	// Types that are valid to be assigned to Result:
 	//
 	//	*KnowledgeBaseReply_Error
@@ -5266,6 +5309,9 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Cancelled
 	//	*KnowledgeBaseReply_Revisions
 	//	*KnowledgeBaseReply_Restored
+	//	*KnowledgeBaseReply_ReplicaReport
+	//	*KnowledgeBaseReply_ReadIndex
+	//	*KnowledgeBaseReply_RescoringVectors
 	Result isKnowledgeBaseReply_Result `protobuf_oneof:"result"`
 	// The caller's permission to see all documents bypassed access rules.
 	UsedAllDocuments bool `protobuf:"varint,239,opt,name=used_all_documents,json=usedAllDocuments,proto3" json:"used_all_documents,omitempty"`
@@ -5332,6 +5378,13 @@ func (x *KnowledgeBaseReply) GetSearchSurvey() *SearchSurvey {
 func (x *KnowledgeBaseReply) GetHitSignals() []*HitSignals {
 	if x != nil {
 		return x.HitSignals
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetSearchRoute() *SearchRoute {
+	if x != nil {
+		return x.SearchRoute
 	}
 	return nil
 }
@@ -5928,6 +5981,33 @@ func (x *KnowledgeBaseReply) GetRestored() *v1.RestoreKnowledgeBaseResponse {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetReplicaReport() *ReplicaReport {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_ReplicaReport); ok {
+			return x.ReplicaReport
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetReadIndex() *ReadIndexResult {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_ReadIndex); ok {
+			return x.ReadIndex
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetRescoringVectors() *RescoringVectors {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_RescoringVectors); ok {
+			return x.RescoringVectors
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetUsedAllDocuments() bool {
 	if x != nil {
 		return x.UsedAllDocuments
@@ -6213,6 +6293,18 @@ type KnowledgeBaseReply_Restored struct {
 	Restored *v1.RestoreKnowledgeBaseResponse `protobuf:"bytes,151,opt,name=restored,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_ReplicaReport struct {
+	ReplicaReport *ReplicaReport `protobuf:"bytes,1200,opt,name=replica_report,json=replicaReport,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_ReadIndex struct {
+	ReadIndex *ReadIndexResult `protobuf:"bytes,1201,opt,name=read_index,json=readIndex,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_RescoringVectors struct {
+	RescoringVectors *RescoringVectors `protobuf:"bytes,1202,opt,name=rescoring_vectors,json=rescoringVectors,proto3,oneof"`
+}
+
 func (*KnowledgeBaseReply_Error) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_KnowledgeBase) isKnowledgeBaseReply_Result() {}
@@ -6342,6 +6434,12 @@ func (*KnowledgeBaseReply_Cancelled) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Revisions) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Restored) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_ReplicaReport) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_ReadIndex) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_RescoringVectors) isKnowledgeBaseReply_Result() {}
 
 // What knowledge bases need to know of their tenant.
 type TenantSettings struct {
@@ -13274,7 +13372,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xe2\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x1dgranary/node/v1/replica.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xe2\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -13503,13 +13601,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xff<\n" +
+	"\x04Done\"\xe4>\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
 	"\x10query_embeddings\x18\xd2\x01 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\x0fqueryEmbeddings\x12=\n" +
 	"\vsearch_part\x18\xdc\x01 \x01(\v2\x1b.granary.node.v1.SearchPartR\n" +
-	"searchPart\x12@\n" +
+	"searchPart\x12I\n" +
+	"\x0freplica_control\x18\xb0\t \x01(\v2\x1f.granary.node.v1.ReplicaControlR\x0ereplicaControl\x12@\n" +
 	"\x06create\x18\x02 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestH\x00R\x06create\x127\n" +
 	"\x03get\x18\x03 \x01(\v2#.granary.v1.GetKnowledgeBaseRequestH\x00R\x03get\x12@\n" +
 	"\x06update\x18\x04 \x01(\v2&.granary.v1.UpdateKnowledgeBaseRequestH\x00R\x06update\x12@\n" +
@@ -13550,7 +13649,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vread_events\x18\x0f \x01(\v2\x1b.granary.node.v1.ReadEventsH\x00R\n" +
 	"readEvents\x12+\n" +
 	"\x04wake\x18\x10 \x01(\v2\x15.granary.node.v1.WakeH\x00R\x04wake\x12H\n" +
-	"\x0etenant_changed\x18\x11 \x01(\v2\x1f.granary.node.v1.TenantSettingsH\x00R\rtenantChanged\x12>\n" +
+	"\x0etenant_changed\x18\x11 \x01(\v2\x1f.granary.node.v1.TenantSettingsH\x00R\rtenantChanged\x12<\n" +
+	"\n" +
+	"read_index\x18\xb1\t \x01(\v2\x1a.granary.node.v1.ReadIndexH\x00R\treadIndex\x12Z\n" +
+	"\x16read_rescoring_vectors\x18\xb2\t \x01(\v2!.granary.node.v1.RescoringVectorsH\x00R\x14readRescoringVectors\x12>\n" +
 	"\vread_export\x18\x17 \x01(\v2\x1b.granary.node.v1.ReadExportH\x00R\n" +
 	"readExport\x12A\n" +
 	"\fbegin_import\x18\x19 \x01(\v2\x1c.granary.node.v1.BeginImportH\x00R\vbeginImport\x12U\n" +
@@ -13666,13 +13768,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xff#\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa2&\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
 	"\rsearch_survey\x18\xdc\x01 \x01(\v2\x1d.granary.node.v1.SearchSurveyR\fsearchSurvey\x12=\n" +
 	"\vhit_signals\x18\xdd\x01 \x03(\v2\x1b.granary.node.v1.HitSignalsR\n" +
-	"hitSignals\x12.\n" +
+	"hitSignals\x12@\n" +
+	"\fsearch_route\x18\xb3\t \x01(\v2\x1c.granary.node.v1.SearchRouteR\vsearchRoute\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\v2\x19.granary.v1.KnowledgeBaseH\x00R\rknowledgeBase\x12G\n" +
 	"\fadd_document\x18\x04 \x01(\v2\".granary.node.v1.AddDocumentResultH\x00R\vaddDocument\x122\n" +
@@ -13744,7 +13847,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\badd_each\x18\xec\x04 \x01(\v2\x1f.granary.node.v1.AddEachResultsH\x00R\aaddEach\x12H\n" +
 	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelled\x12B\n" +
 	"\trevisions\x18\x96\x01 \x01(\v2!.granary.v1.ListRevisionsResponseH\x00R\trevisions\x12G\n" +
-	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestored\x12-\n" +
+	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestored\x12H\n" +
+	"\x0ereplica_report\x18\xb0\t \x01(\v2\x1e.granary.node.v1.ReplicaReportH\x00R\rreplicaReport\x12B\n" +
+	"\n" +
+	"read_index\x18\xb1\t \x01(\v2 .granary.node.v1.ReadIndexResultH\x00R\treadIndex\x12Q\n" +
+	"\x11rescoring_vectors\x18\xb2\t \x01(\v2!.granary.node.v1.RescoringVectorsH\x00R\x10rescoringVectors\x12-\n" +
 	"\x12used_all_documents\x18\xef\x01 \x01(\bR\x10usedAllDocuments\x12+\n" +
 	"\x11import_in_batches\x18\xed\x04 \x01(\bR\x0fimportInBatches\x12\x1b\n" +
 	"\bwarnings\x18\xaa\x06 \x03(\tR\bwarningsB\b\n" +
@@ -14484,236 +14591,242 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.TestQuestion)(nil),                     // 141: granary.v1.TestQuestion
 	(*v1.CreateTestRunRequest)(nil),             // 142: granary.v1.CreateTestRunRequest
 	(*v1.TestRun)(nil),                          // 143: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 144: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 145: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 146: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 147: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 148: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 149: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 150: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 151: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 152: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 153: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 154: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 155: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 156: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 157: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 158: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 159: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 160: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 161: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 162: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 163: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 164: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 165: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 166: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 167: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 168: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 169: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 170: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 171: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 172: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 173: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 174: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 175: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 176: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 177: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 178: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 179: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 180: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 181: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 182: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 183: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 184: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 185: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 186: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 187: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 188: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 189: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 190: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 191: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 192: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 193: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 194: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 195: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 196: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 197: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 198: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 199: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 200: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 201: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 202: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 203: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 204: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 205: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 206: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 207: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 208: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 209: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 210: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 211: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 212: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 213: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 214: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 215: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 216: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 217: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 218: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 219: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 220: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 221: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 222: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 223: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 224: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 225: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 226: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 227: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 228: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 229: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 230: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 231: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 232: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 233: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 234: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 235: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 236: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 237: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 238: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 239: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 240: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 241: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 242: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 243: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 244: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 245: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 246: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 247: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 248: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 249: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 250: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 251: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 252: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 253: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 254: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 255: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 256: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 257: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 258: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 259: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 260: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 261: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 262: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 263: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 264: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 265: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 266: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 267: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 268: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 269: granary.v1.Webhook
-	(*Identity)(nil),                            // 270: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 271: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 272: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 273: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 274: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 275: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 276: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 277: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 278: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 279: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 280: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 281: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 282: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 283: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 284: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 285: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 286: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 287: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 288: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 289: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 290: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 291: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 292: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 293: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 294: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 295: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 296: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 297: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 298: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 299: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 300: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 301: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 302: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 303: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 304: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 305: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 306: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 307: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 308: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 309: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 310: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 311: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 312: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 313: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 314: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 315: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 316: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 317: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 318: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 319: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 320: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 321: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 322: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 323: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 324: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 325: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 326: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 327: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 328: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 329: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 330: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 331: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 332: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 333: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 334: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 335: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 336: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 337: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 338: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 339: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 340: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 341: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 342: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 343: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 344: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 345: granary.v1.File
-	(*v1.Tenant)(nil),                           // 346: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 347: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 348: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 349: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 350: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 351: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 352: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 353: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 354: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 355: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 356: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 357: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 358: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 359: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 360: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 361: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 362: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 363: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 364: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 365: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 366: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 367: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 368: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 369: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 370: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 371: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 372: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 373: granary.v1.Llm
+	(*ReplicaControl)(nil),                      // 144: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 145: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 146: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 147: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 148: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 149: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 150: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 151: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 152: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 153: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 154: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 155: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 156: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 157: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 158: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 159: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 160: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 161: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 162: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 163: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 164: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 165: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 166: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 167: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 168: granary.v1.ExplainAccessRequest
+	(*ReadIndex)(nil),                           // 169: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 170: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 171: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 172: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 173: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 174: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 175: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 176: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 177: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 178: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 179: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 180: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 181: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 182: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 183: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 184: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 185: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 186: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 187: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 188: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 189: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 190: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 191: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 192: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 193: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 194: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 195: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 196: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 197: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 198: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 199: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 200: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 201: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 202: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 203: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 204: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 205: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 206: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 207: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 208: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 209: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 210: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 211: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 212: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 213: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 214: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 215: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 216: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 217: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 218: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 219: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 220: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 221: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 222: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 223: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 224: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 225: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 226: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 227: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 228: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 229: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 230: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 231: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 232: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 233: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 234: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 235: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 236: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 237: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 238: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 239: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 240: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 241: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 242: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 243: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 244: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 245: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 246: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 247: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 248: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 249: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 250: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 251: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 252: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 253: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 254: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 255: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 256: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 257: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 258: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 259: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 260: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 261: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 262: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 263: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 264: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 265: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 266: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 267: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 268: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 269: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 270: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 271: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 272: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 273: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 274: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 275: granary.v1.Webhook
+	(*Identity)(nil),                            // 276: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 277: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 278: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 279: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 280: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 281: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 282: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 283: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 284: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 285: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 286: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 287: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 288: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 289: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 290: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 291: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 292: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 293: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 294: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 295: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 296: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 297: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 298: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 299: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 300: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 301: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 302: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 303: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 304: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 305: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 306: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 307: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 308: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 309: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 310: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 311: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 312: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 313: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 314: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 315: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 316: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 317: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 318: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 319: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 320: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 321: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 322: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 323: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 324: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 325: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 326: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 327: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 328: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 329: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 330: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 331: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 332: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 333: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 334: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 335: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 336: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 337: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 338: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 339: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 340: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 341: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 342: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 343: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 344: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 345: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 346: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 347: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 348: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 349: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 350: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 351: granary.v1.File
+	(*v1.Tenant)(nil),                           // 352: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 353: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 354: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 355: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 356: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 357: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 358: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 359: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 360: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 361: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 362: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 363: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 364: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 365: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 366: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 367: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 368: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 369: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 370: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 371: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 372: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 373: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 374: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 375: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 376: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 377: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 378: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 379: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -14759,399 +14872,406 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	1,   // 40: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
 	111, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
 	112, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	139, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	144, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	145, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	146, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	17,  // 47: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	147, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	148, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	149, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	150, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	151, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	152, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	153, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	154, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	155, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	156, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	157, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	158, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	159, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	44,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	45,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	160, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	161, // 64: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	161, // 65: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	162, // 66: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	163, // 67: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	164, // 68: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	165, // 69: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	166, // 70: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	167, // 71: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	12,  // 72: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	9,   // 73: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
-	10,  // 74: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	29,  // 75: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	32,  // 76: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	52,  // 77: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	33,  // 78: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	36,  // 79: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	96,  // 80: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	97,  // 81: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	100, // 82: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	37,  // 83: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	31,  // 84: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	168, // 85: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	169, // 86: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	170, // 87: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	171, // 88: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	172, // 89: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	173, // 90: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	174, // 91: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	175, // 92: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	176, // 93: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	177, // 94: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	178, // 95: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	25,  // 96: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	179, // 97: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	180, // 98: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	181, // 99: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	182, // 100: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	183, // 101: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	184, // 102: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	185, // 103: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	186, // 104: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	187, // 105: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	26,  // 106: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	188, // 107: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	189, // 108: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	190, // 109: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	191, // 110: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	192, // 111: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	38,  // 112: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	193, // 113: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	194, // 114: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	195, // 115: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	196, // 116: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	197, // 117: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	39,  // 118: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	198, // 119: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	199, // 120: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	200, // 121: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	40,  // 122: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	201, // 123: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	41,  // 124: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	202, // 125: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	203, // 126: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	47,  // 127: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	49,  // 128: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	109, // 129: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	204, // 130: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	205, // 131: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	206, // 132: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 133: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	207, // 134: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	208, // 135: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	209, // 136: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	210, // 137: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	211, // 138: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 139: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 140: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 141: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	212, // 142: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	213, // 143: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 144: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	214, // 145: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	215, // 146: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	216, // 147: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	217, // 148: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 149: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	116, // 150: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	117, // 151: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	14,  // 152: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	138, // 153: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 154: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	135, // 155: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	218, // 156: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	219, // 157: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	220, // 158: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	46,  // 159: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	221, // 160: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	222, // 161: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	223, // 162: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	224, // 163: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	225, // 164: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	226, // 165: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	227, // 166: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	228, // 167: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	229, // 168: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	230, // 169: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	231, // 170: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	232, // 171: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	233, // 172: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 173: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 174: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	42,  // 175: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	234, // 176: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	235, // 177: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	236, // 178: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	237, // 179: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	238, // 180: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	239, // 181: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	240, // 182: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	241, // 183: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	242, // 184: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	243, // 185: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	244, // 186: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	245, // 187: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	246, // 188: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	247, // 189: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	140, // 190: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	248, // 191: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	249, // 192: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	250, // 193: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	251, // 194: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	79,  // 195: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	252, // 196: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	143, // 197: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	253, // 198: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 199: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	102, // 200: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	98,  // 201: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	48,  // 202: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	50,  // 203: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	254, // 204: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	255, // 205: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	256, // 206: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	257, // 207: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	258, // 208: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	259, // 209: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	260, // 210: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 211: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 212: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	261, // 213: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	262, // 214: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	263, // 215: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	264, // 216: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	265, // 217: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	266, // 218: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	53,  // 219: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	267, // 220: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	268, // 221: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	269, // 222: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	270, // 223: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	266, // 224: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 225: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	132, // 226: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 227: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 228: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	271, // 229: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	272, // 230: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	132, // 231: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	273, // 232: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	130, // 233: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	274, // 234: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 235: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 236: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	275, // 237: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	132, // 238: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	132, // 239: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	130, // 240: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 241: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 242: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	276, // 243: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	132, // 244: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	277, // 245: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	278, // 246: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	279, // 247: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	280, // 248: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	281, // 249: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 250: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	132, // 251: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	132, // 252: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	130, // 253: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	130, // 254: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 255: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	282, // 256: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	283, // 257: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 258: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 259: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 260: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 261: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	284, // 262: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 263: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 264: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 265: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 266: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	285, // 267: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	286, // 268: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	287, // 269: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 270: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	288, // 271: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	289, // 272: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 273: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	290, // 274: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	291, // 275: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	292, // 276: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 277: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	293, // 278: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	294, // 279: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 280: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	295, // 281: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	296, // 282: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	297, // 283: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 284: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	298, // 285: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 286: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 287: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 288: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 289: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 290: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 291: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	299, // 292: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	300, // 293: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	301, // 294: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 295: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 296: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	302, // 297: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	303, // 298: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	304, // 299: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	305, // 300: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	306, // 301: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	307, // 302: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	308, // 303: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	309, // 304: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	310, // 305: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	311, // 306: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	278, // 307: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	312, // 308: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	313, // 309: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	314, // 310: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	315, // 311: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	316, // 312: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	317, // 313: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 314: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	318, // 315: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 316: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	319, // 317: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 318: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 319: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	320, // 320: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 321: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 322: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 323: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 324: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	110, // 325: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	109, // 326: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	321, // 327: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	322, // 328: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	323, // 329: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 330: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	324, // 331: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	325, // 332: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	326, // 333: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	270, // 334: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	327, // 335: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	328, // 336: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	329, // 337: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	330, // 338: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	331, // 339: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	332, // 340: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	333, // 341: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	334, // 342: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	335, // 343: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 344: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 345: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 346: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	336, // 347: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 348: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	337, // 349: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	338, // 350: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	339, // 351: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	340, // 352: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 353: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	341, // 354: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	342, // 355: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	343, // 356: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 357: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	344, // 358: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 359: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	345, // 360: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	264, // 361: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	310, // 362: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	289, // 363: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 364: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	132, // 365: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	140, // 366: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 367: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 368: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	132, // 369: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	130, // 370: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 371: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	346, // 372: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 373: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	347, // 374: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 375: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 376: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	348, // 377: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	349, // 378: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	350, // 379: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	351, // 380: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	352, // 381: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	353, // 382: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 383: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	354, // 384: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 385: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	355, // 386: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 387: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	301, // 388: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	356, // 389: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	310, // 390: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	357, // 391: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	358, // 392: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	359, // 393: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	360, // 394: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 395: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	361, // 396: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	362, // 397: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 398: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	272, // 399: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	363, // 400: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	364, // 401: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	365, // 402: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	366, // 403: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	367, // 404: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	91,  // 405: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 406: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	368, // 407: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	335, // 408: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 409: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 410: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	369, // 411: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	370, // 412: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	371, // 413: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	372, // 414: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	373, // 415: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 416: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	114, // 417: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	113, // 418: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	123, // 419: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	124, // 420: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	125, // 421: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	114, // 422: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	126, // 423: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	111, // 424: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	127, // 425: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	128, // 426: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	132, // 427: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	129, // 428: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	135, // 429: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	115, // 430: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	431, // [431:431] is the sub-list for method output_type
-	431, // [431:431] is the sub-list for method input_type
-	431, // [431:431] is the sub-list for extension type_name
-	431, // [431:431] is the sub-list for extension extendee
-	0,   // [0:431] is the sub-list for field type_name
+	144, // 43: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	139, // 44: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	145, // 45: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	146, // 46: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	147, // 47: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	17,  // 48: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	148, // 49: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	149, // 50: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	150, // 51: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	151, // 52: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	152, // 53: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	153, // 54: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	154, // 55: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	155, // 56: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	156, // 57: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	157, // 58: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	158, // 59: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	159, // 60: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	160, // 61: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	44,  // 62: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	45,  // 63: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	161, // 64: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	162, // 65: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	162, // 66: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	163, // 67: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	164, // 68: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	165, // 69: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	166, // 70: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	167, // 71: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	168, // 72: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	12,  // 73: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	9,   // 74: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
+	10,  // 75: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
+	29,  // 76: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	32,  // 77: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	52,  // 78: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	169, // 79: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	170, // 80: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	33,  // 81: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	36,  // 82: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	96,  // 83: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	97,  // 84: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	100, // 85: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	37,  // 86: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	31,  // 87: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	171, // 88: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	172, // 89: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	173, // 90: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	174, // 91: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	175, // 92: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	176, // 93: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	177, // 94: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	178, // 95: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	179, // 96: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	180, // 97: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	181, // 98: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	25,  // 99: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	182, // 100: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	183, // 101: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	184, // 102: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	185, // 103: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	186, // 104: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	187, // 105: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	188, // 106: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	189, // 107: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	190, // 108: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	26,  // 109: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	191, // 110: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	192, // 111: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	193, // 112: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	194, // 113: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	195, // 114: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	38,  // 115: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	196, // 116: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	197, // 117: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	198, // 118: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	199, // 119: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	200, // 120: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	39,  // 121: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	201, // 122: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	202, // 123: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	203, // 124: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	40,  // 125: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	204, // 126: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	41,  // 127: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	205, // 128: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	206, // 129: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	47,  // 130: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	49,  // 131: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	109, // 132: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	207, // 133: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	208, // 134: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	209, // 135: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	28,  // 136: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	210, // 137: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	211, // 138: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	212, // 139: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	213, // 140: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	214, // 141: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	18,  // 142: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	19,  // 143: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	21,  // 144: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	215, // 145: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	216, // 146: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	24,  // 147: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	217, // 148: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	218, // 149: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	219, // 150: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	220, // 151: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 152: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	116, // 153: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	117, // 154: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	221, // 155: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	14,  // 156: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	138, // 157: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 158: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	135, // 159: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	222, // 160: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	223, // 161: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	224, // 162: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	46,  // 163: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	225, // 164: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	226, // 165: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	227, // 166: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	228, // 167: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	229, // 168: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	230, // 169: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	231, // 170: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	232, // 171: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	233, // 172: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	234, // 173: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	235, // 174: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	236, // 175: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	237, // 176: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	13,  // 177: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	30,  // 178: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	42,  // 179: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	238, // 180: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	239, // 181: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	240, // 182: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	241, // 183: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	242, // 184: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	243, // 185: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	244, // 186: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	245, // 187: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	246, // 188: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	247, // 189: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	248, // 190: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	249, // 191: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	250, // 192: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	251, // 193: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	140, // 194: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	252, // 195: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	253, // 196: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	254, // 197: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	255, // 198: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	79,  // 199: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	256, // 200: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	143, // 201: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	257, // 202: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	34,  // 203: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	102, // 204: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	98,  // 205: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	48,  // 206: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	50,  // 207: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	258, // 208: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	259, // 209: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	260, // 210: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	261, // 211: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	262, // 212: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	263, // 213: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	264, // 214: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	20,  // 215: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	22,  // 216: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	265, // 217: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	266, // 218: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	267, // 219: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	268, // 220: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	269, // 221: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	170, // 222: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	270, // 223: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	271, // 224: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	272, // 225: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	53,  // 226: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	273, // 227: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	274, // 228: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	275, // 229: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	276, // 230: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	272, // 231: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 232: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	132, // 233: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 234: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 235: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	277, // 236: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	278, // 237: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	132, // 238: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	279, // 239: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	130, // 240: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	280, // 241: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 242: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 243: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	281, // 244: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	132, // 245: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	132, // 246: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	130, // 247: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 248: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 249: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	282, // 250: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	132, // 251: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	283, // 252: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	284, // 253: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	285, // 254: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	286, // 255: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	287, // 256: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 257: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	132, // 258: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	132, // 259: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	130, // 260: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	130, // 261: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 262: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	288, // 263: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	289, // 264: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 265: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 266: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 267: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 268: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	290, // 269: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 270: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 271: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 272: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 273: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	291, // 274: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	292, // 275: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	293, // 276: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 277: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	294, // 278: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	295, // 279: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 280: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	296, // 281: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	297, // 282: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	298, // 283: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 284: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	299, // 285: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	300, // 286: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 287: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	301, // 288: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	302, // 289: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	303, // 290: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 291: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	304, // 292: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 293: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 294: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 295: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 296: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 297: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 298: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	305, // 299: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	306, // 300: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	307, // 301: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 302: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 303: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	308, // 304: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	309, // 305: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	310, // 306: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	311, // 307: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	312, // 308: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	313, // 309: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	314, // 310: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	315, // 311: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	316, // 312: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	317, // 313: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	284, // 314: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	318, // 315: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	319, // 316: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	320, // 317: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	321, // 318: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	322, // 319: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	323, // 320: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 321: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	324, // 322: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 323: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	325, // 324: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 325: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 326: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	326, // 327: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 328: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 329: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 330: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 331: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	110, // 332: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	109, // 333: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	327, // 334: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	328, // 335: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	329, // 336: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 337: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	330, // 338: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	331, // 339: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	332, // 340: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	276, // 341: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	333, // 342: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	334, // 343: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	335, // 344: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	336, // 345: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	337, // 346: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	338, // 347: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	339, // 348: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	340, // 349: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	341, // 350: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 351: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 352: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 353: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	342, // 354: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 355: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	343, // 356: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	344, // 357: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	345, // 358: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	346, // 359: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 360: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	347, // 361: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	348, // 362: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	349, // 363: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 364: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	350, // 365: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 366: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	351, // 367: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	270, // 368: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	316, // 369: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	295, // 370: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 371: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	132, // 372: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	140, // 373: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 374: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 375: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	132, // 376: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	130, // 377: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 378: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	352, // 379: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 380: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	353, // 381: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 382: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 383: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	354, // 384: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	355, // 385: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	356, // 386: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	357, // 387: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	358, // 388: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	359, // 389: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 390: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	360, // 391: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 392: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	361, // 393: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 394: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	307, // 395: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	362, // 396: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	316, // 397: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	363, // 398: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	364, // 399: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	365, // 400: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	366, // 401: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 402: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	367, // 403: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	368, // 404: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 405: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	278, // 406: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	369, // 407: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	370, // 408: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	371, // 409: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	372, // 410: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	373, // 411: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	91,  // 412: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 413: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	374, // 414: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	341, // 415: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 416: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 417: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	375, // 418: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	376, // 419: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	377, // 420: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	378, // 421: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	379, // 422: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 423: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	114, // 424: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	113, // 425: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	123, // 426: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	124, // 427: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	125, // 428: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	114, // 429: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	126, // 430: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	111, // 431: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	127, // 432: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	128, // 433: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	132, // 434: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	129, // 435: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	135, // 436: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	115, // 437: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	438, // [438:438] is the sub-list for method output_type
+	438, // [438:438] is the sub-list for method input_type
+	438, // [438:438] is the sub-list for extension type_name
+	438, // [438:438] is the sub-list for extension extendee
+	0,   // [0:438] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -15161,6 +15281,7 @@ func file_granary_node_v1_node_proto_init() {
 	}
 	file_granary_node_v1_apps_proto_init()
 	file_granary_node_v1_identities_proto_init()
+	file_granary_node_v1_replica_proto_init()
 	file_granary_node_v1_node_proto_msgTypes[15].OneofWrappers = []any{}
 	file_granary_node_v1_node_proto_msgTypes[42].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
@@ -15198,6 +15319,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ReadEvents)(nil),
 		(*KnowledgeBaseCall_Wake)(nil),
 		(*KnowledgeBaseCall_TenantChanged)(nil),
+		(*KnowledgeBaseCall_ReadIndex)(nil),
+		(*KnowledgeBaseCall_ReadRescoringVectors)(nil),
 		(*KnowledgeBaseCall_ReadExport)(nil),
 		(*KnowledgeBaseCall_BeginImport)(nil),
 		(*KnowledgeBaseCall_ReserveForRestore)(nil),
@@ -15334,6 +15457,9 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Cancelled)(nil),
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
+		(*KnowledgeBaseReply_ReplicaReport)(nil),
+		(*KnowledgeBaseReply_ReadIndex)(nil),
+		(*KnowledgeBaseReply_RescoringVectors)(nil),
 	}
 	file_granary_node_v1_node_proto_msgTypes[86].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),

@@ -93,7 +93,8 @@ export type ScalingReason = Message<"granary.v1.ScalingReason"> & {
    * A stable code: CPU_HIGH, LATENCY_HIGH, QUEUE_LONG, FORECAST_HIGH, FORECAST_LOW, SPARE, ENOUGH,
    * STARTING, COOL_DOWN, UNSETTLED, MORE_DID_NOT_HELP, MEMORY_NEEDED, AT_BOUND or UNKNOWN. A backlog
    * that more nodes would not shorten is LIMITED_BY_TENANT, LIMITED_BY_SERVICE, LIMITED_BY_OWNER or
-   * NODES_DIFFER. Later versions may add values.
+   * NODES_DIFFER. REPLICA_WOULD_HELP names a knowledge base whose searches keep its node busy. Later
+   * versions may add values.
    *
    * @generated from field: string reason = 1;
    */
