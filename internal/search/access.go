@@ -73,7 +73,7 @@ type mask struct {
 func (v *View) Restrict(c *AccessCache, r Reader) *View {
 	out := *v
 	out.segs, out.restricted, out.total = make([]segView, len(v.segs)), true, 0
-	out.hidden = r.Hidden
+	out.hidden, out.masked = r.Hidden, true
 	for i, a := range c.entriesFor(v) {
 		s := v.segs[i]
 		m := a.maskFor(&s, r)
@@ -88,7 +88,7 @@ func (v *View) Restrict(c *AccessCache, r Reader) *View {
 
 // population returns the number of chunks that term statistics refer to.
 func (v *View) population() int {
-	if v.restricted {
+	if v.masked {
 		return v.visibleChunks
 	}
 	return v.chunks

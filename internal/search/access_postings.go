@@ -33,7 +33,7 @@ func (s *segView) countVisible(l *wordList) (count int) {
 	return count
 }
 
-// hiddenChunks returns the chunks that count in no statistic. It is nil unless the view is restricted.
+// hiddenChunks returns the chunks that count in no statistic. It is nil if the segment has no mask.
 func (s *segView) hiddenChunks() bitmap {
 	if s.mask == nil {
 		return nil

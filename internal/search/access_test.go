@@ -125,6 +125,35 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 	}
 }
 
+func TestAViewWithoutDeletedDocumentsRanksLikeAnIndexThatNeverHadThem_A11(t *testing.T) {
+	c := newRestrictedCorpus(t, 2500, 16)
+	r := c.reader(950)
+	x, alone := c.index(t, nil, true), c.index(t, &r, false).View()
+	before := x.View()
+
+	var deleted []string
+	for _, d := range c.docs {
+		if !r.Allows(c.rules[d.ID]) {
+			deleted = append(deleted, d.ID)
+		}
+	}
+	if err := x.Apply(search.Batch{Remove: deleted}); err != nil || x.View().Stats().DeadChunks == 0 {
+		t.Fatalf("%+v, %v", x.View().Stats(), err)
+	}
+
+	for i := range 30 {
+		q := c.query(search.Mode(1 + i%3))
+		q.Text += " " + c.Text(i)
+		synonyms, _ := settings.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
+		q.Synonyms = search.NewSynonyms(synonyms)
+
+		rankingOf(t, before, q) // caches lists that have the deleted documents
+		if got, want := rankingOf(t, x.View().WithoutDeleted(), q), rankingOf(t, alone, q); !slices.Equal(got, want) {
+			t.Fatalf("query %d:\ngot  %v\nwant %v", i, got, want)
+		}
+	}
+}
+
 func TestANarrowReaderGetsTheCorrectionsOfItsOwnDocuments_M1(t *testing.T) {
 	c := newRestrictedCorpus(t, 1000, 16)
 	whole, cache, r := c.index(t, nil, false).View(), new(search.AccessCache), c.reader(50)

@@ -193,13 +193,24 @@ func (e *expander) addAlternatives(t *wordTerm, alternatives []alternative) {
 		lists := make([]wordList, len(e.view.segs))
 		e.spread(len(lists), func(seg int) { lists[seg] = t.listOf(a, key, seg, &e.view.segs[seg]) })
 		for seg, l := range lists {
-			if l.list != nil {
+			if count := e.countMerged(seg, &l); count > 0 {
 				l.seg, l.share, l.isDisjoint = seg, a.share, true
-				t.lists, t.df = append(t.lists, l), t.df+postingCount(l.list)
+				t.lists, t.df = append(t.lists, l), t.df+count
 			}
 		}
 	}
 	t.recount(e.view)
+}
+
+// countMerged counts the visible chunks in a result of [wordTerm.listOf].
+func (e *expander) countMerged(seg int, l *wordList) int {
+	switch {
+	case l.list == nil:
+		return 0
+	case e.view.restricted: // the list has no others
+		return postingCount(l.list)
+	}
+	return e.view.segs[seg].countVisible(l)
 }
 
 // recount updates a word that has got further lists.
@@ -217,14 +228,20 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 		return l
 	}
 
+	// A cached list serves views with other deletions too, so it keeps the deleted chunks.
+	hidden := s.hiddenChunks()
+	if key != "" {
+		hidden = nil
+	}
+
 	var found []occurrence
 	switch {
 	case a.chunks != nil:
 		found = slices.Clone(a.chunks[seg])
 	case a.isEnglishPlural:
-		found = s.seg.matchWithoutEnglishStems(a.words[0], s.hiddenChunks())
+		found = s.seg.matchWithoutEnglishStems(a.words[0], hidden)
 	default:
-		found = s.seg.match(a.words, s.hiddenChunks())
+		found = s.seg.match(a.words, hidden)
 	}
 
 	long := len(found) >= minCachedPostings

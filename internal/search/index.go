@@ -22,6 +22,9 @@ type Options struct {
 	// memory. It must not block, and the owner may decline. If it is nil, the index is never
 	// evicted.
 	Evict func(*Index)
+	// IsReplica reports whether another node owns the index, so that it gives way to all others. It must not block,
+	// and may be nil.
+	IsReplica func() bool
 	// Authentic tells [Load] that the snapshot cannot have been forged. The checksum then replaces
 	// the validation of every posting.
 	Authentic bool

@@ -32,7 +32,8 @@ func (vs *vectorSearch) searchVectors(ctx context.Context, words []scoredChunk) 
 			vs.previous = s
 		}
 
-		narrowed := vs.count < vs.chunks || vs.view.population() < vs.view.Chunks() // by a filter, or by permissions
+		hasHidden := vs.view.restricted && vs.view.population() < vs.view.Chunks()
+		narrowed := vs.count < vs.chunks || hasHidden // by a filter, or by permissions
 		return vs.searchExternal(ctx, vs.allowed, vs.query.Candidates, words, narrowed)
 	}
 

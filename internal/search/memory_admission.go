@@ -26,6 +26,7 @@ type Demand struct {
 	Chunks     int64
 	Dimensions int  // of its vectors; 0 if it has none
 	IsExtra    bool // the owner keeps its other indexes, such as the serving one beside that of a past revision
+	IsReplica  bool // see [Options.IsReplica]
 }
 
 // bytesPerChunk is about what a chunk takes without its vectors.
@@ -55,6 +56,10 @@ func (m *Memory) Admit(ctx context.Context, d Demand) (*Admission, error) {
 	}
 
 	a := m.newAdmission(d)
+	if d.IsReplica {
+		return m.admitReplica(a)
+	}
+
 	isAdmitted := m.tryAdmit(a) || m.awaitRoom(ctx, a)
 	if isAdmitted || ctx.Err() == nil {
 		m.history.recordLoad(a, isAdmitted)
@@ -150,11 +155,16 @@ func (m *Memory) tryAdmit(a *Admission) bool {
 		}
 	}
 
+	s.add(a)
+	return true
+}
+
+// add reserves the memory of a load. The caller holds mu.
+func (s *admissions) add(a *Admission) {
 	if s.loads == nil {
 		s.loads = make(map[*Admission]struct{})
 	}
 	s.loads[a] = struct{}{}
-	return true
 }
 
 // hasAmpleRoom is a pessimistic check that does not visit every index. The caller holds the lock of the admissions.

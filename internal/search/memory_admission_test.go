@@ -29,7 +29,7 @@ func withMemoryRig(t *testing.T, test func(*testing.T, *memoryRig)) {
 
 func demandOf(name string, units int64) Demand {
 	tenant, id, _ := strings.Cut(name, "/")
-	return Demand{Owner: Owner{tenant, id}, Chunks: units}
+	return Demand{Owner: Owner{tenant, id}, Chunks: units, IsReplica: id == "replica"}
 }
 
 // load loads the index "tenant/id".
@@ -42,7 +42,8 @@ func (r *memoryRig) load(name string, units int64) *Index {
 	defer admission.Release()
 	time.Sleep(time.Millisecond)
 
-	x := New(Options{Memory: r.Memory, Owner: d.Owner, Evict: func(x *Index) {
+	isReplica := func() bool { return d.IsReplica }
+	x := New(Options{Memory: r.Memory, Owner: d.Owner, IsReplica: isReplica, Evict: func(x *Index) {
 		x.Close()
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -92,6 +93,26 @@ func TestB7_ALoadThatFindsNoRoomIsRefused(t *testing.T) {
 
 		endless.Release()
 		r.load("acme/b", 70)
+	})
+}
+
+func TestA11_ReplicasGiveWayToOwners(t *testing.T) {
+	withMemoryRig(t, func(t *testing.T, r *memoryRig) {
+		r.load("quiet/cold", 30)
+		time.Sleep(2 * coldAfter)
+		r.load("acme/replica", 30)
+		r.load("globex/replica", 30)
+		if _, err := r.Admit(t.Context(), demandOf("initech/replica", 30)); !errors.Is(err, ErrNoMemory) {
+			t.Errorf("a replica that needs an eviction: %v", err)
+		}
+
+		began := time.Now()
+		r.load("initech/own", 30)
+		r.reclaim(t.Context())
+		r.wantEvicted("acme/replica")
+		if waited := time.Since(began); waited > time.Millisecond || r.Stats().Reloads > 0 {
+			t.Errorf("the owner waited %v; %+v", waited, r.Stats())
+		}
 	})
 }
 

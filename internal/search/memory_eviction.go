@@ -142,7 +142,7 @@ func (r resident) sinceEvictRequest() time.Duration {
 	return time.Since(time.Unix(0, r.usage.evictRequested.Load()))
 }
 
-// reclaim frees memory, least harmful step first: it evicts cold indexes, spills vectors, and then
+// reclaim frees memory, least harmful step first: it evicts replicas and cold indexes, spills vectors, and then
 // evicts other indexes. The most recently used index stays, however large it is.
 func (m *Memory) reclaim(ctx context.Context) {
 	if m.excess() <= 0 {
@@ -150,6 +150,10 @@ func (m *Memory) reclaim(ctx context.Context) {
 	}
 	all := m.residents()
 	slices.SortFunc(all, func(a, b resident) int { return cmp.Compare(b.idle, a.idle) })
+	if m.reclaimReplicas(ctx, all) {
+		return
+	}
+
 	others := all[:max(0, len(all)-1)]
 	if m.hasReservations(all) {
 		others = all // make room for an index that is loading

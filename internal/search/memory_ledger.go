@@ -47,6 +47,10 @@ func (m *Memory) newLedger(more ...*Admission) *ledger {
 
 	canSpill := !m.disk.FailedRecently()
 	for _, r := range m.residents() {
+		if r.options.isReplica() {
+			continue
+		}
+
 		a := l.ensureAccount(r.usage.owner)
 		a.held += r.usage.held.Load()
 		a.charge += r.usage.needed.Load()
@@ -61,6 +65,10 @@ func (m *Memory) newLedger(more ...*Admission) *ledger {
 
 	// What a load has read so far is part of its reservation.
 	for _, load := range slices.AppendSeq(more, maps.Keys(m.admissions.loads)) {
+		if load.demand.IsReplica {
+			continue
+		}
+
 		a := l.ensureAccount(load.demand.Owner)
 		a.charge = max(a.charge, load.bytes)
 		a.isLoading = true

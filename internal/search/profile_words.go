@@ -95,7 +95,7 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		for _, o := range openings {
 			dead := v.segs[l.seg].deadDocs.has(o.doc)
 			// The frequency includes replaced versions, which must not count as other documents.
-			if !dead || !v.restricted {
+			if !dead || !v.masked {
 				counted += int(o.chunks)
 			}
 			if !dead && !add(l.seg, o.doc, int(o.chunks)) {

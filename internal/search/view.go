@@ -20,8 +20,10 @@ type View struct {
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
 	compounds *boundedCache[string, forms] // see [expander.compoundTerms]
+	liveOnly  *liveView
 
-	restricted    bool // see [View.Restrict]; total then covers only the visible chunks
+	restricted    bool // see [View.Restrict]
+	masked        bool // total and the other statistics cover only the visible chunks
 	visibleChunks int
 	hidden        settings.HiddenFields // see [Reader.Hidden]
 }
@@ -44,7 +46,7 @@ type segView struct {
 	dead       int    // number of dead chunks
 	deadCount  int    // number of dead documents
 	base       uint32 // chunk c of this segment is base+c in the view
-	mask       *mask  // nil unless the view is restricted
+	mask       *mask  // nil: deleted chunks count in the statistics
 }
 
 // viewShared is the state that all views of one index share.
@@ -140,6 +142,7 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 // layOut assigns each segment its base and computes the totals that searches need.
 func (v *View) layOut() {
 	v.chunks, v.total, v.languages, v.compounds = 0, 0, nil, new(boundedCache[string, forms])
+	v.liveOnly = new(liveView)
 	for i := range v.segs {
 		sv := &v.segs[i]
 		sv.base = uint32(v.chunks)
