@@ -142,7 +142,7 @@ linters:
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-kbread:
-          files: ["**/actors/kbread/*.go", "**/actors/redaction/*.go", "!$test"]
+          files: ["**/actors/kbread/*.go", "**/actors/redaction/*.go", "**/actors/replication/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
@@ -179,7 +179,7 @@ linters:
         actors-kbgrain:
           files: ["**/actors/kbgrain/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/offload, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/redaction, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/kbimages, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
+          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/offload, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/redaction, granary.dev/granary/actors/replication, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/kbimages, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-restore:
           files: ["**/actors/restore/*.go", "!$test"]

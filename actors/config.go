@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/kbimages"
 	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -127,6 +128,9 @@ type Membership struct {
 	Format func() int
 	// Diverged is when the database first failed over or was restored. Zero means never.
 	Diverged time.Time
+
+	Replicas    replication.Network // nil on a single node
+	MaxReplicas int                 // of one knowledge base
 }
 
 // Observers receives traces and measurements.

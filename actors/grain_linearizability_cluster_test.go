@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
@@ -58,9 +60,12 @@ type history struct {
 	mu    sync.Mutex
 	steps []step
 	added map[string]string // result by the hash of the text
+
+	onReplicas atomic.Int64 // searches
 }
 
-// INV1–INV7, INV10, INV14: two nodes run under a nemesis. Every document's history must be linearizable,
+// INV1–INV7, INV10, INV14, INV18: two nodes run under a nemesis, and one knowledge base has a replica.
+// Every document's history must be linearizable,
 // and revisions never decrease. Acknowledged writes are in the journal exactly once, rejected ones are not,
 // and all work finishes in the end.
 func TestHistoriesOfTwoNodes_INV6(t *testing.T) {
@@ -84,6 +89,7 @@ func playHistory(t *testing.T, tc *testCluster, seed uint64, a, b *peer) {
 	for _, id := range kbs {
 		a.createKB(id)
 	}
+	a.kb("two").setReplicas(1)
 	n := newNemesis(t, tc, seed)
 	live, stop := context.WithCancel(t.Context())
 	var nodes, trouble, clients sync.WaitGroup
@@ -99,7 +105,7 @@ func playHistory(t *testing.T, tc *testCluster, seed uint64, a, b *peer) {
 	for i := range 6 {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		clients.Go(func() {
-			for k := range 25 {
+			for k := range 32 {
 				p := []*peer{a, b}[rng.IntN(2)]
 				doc := fmt.Sprintf("%s/d%d", kbs[rng.IntN(2)], rng.IntN(2))
 				h.do(rng, p, doc, fmt.Sprintf("text %d of %d", k, i))
@@ -121,6 +127,7 @@ func playHistory(t *testing.T, tc *testCluster, seed uint64, a, b *peer) {
 		results[s.kind+" "+s.result]++
 		results["hits"] += len(s.found)
 	}
+	results["on replicas"] = int(h.onReplicas.Load())
 	t.Logf("%v, %v", n.counts, results)
 }
 
@@ -131,7 +138,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	s := step{doc: doc, text: text, begin: h.order.Add(1)}
 	var m *nodev1.KnowledgeBaseCall
 	tries := 1
-	switch n := rng.IntN(12); {
+	switch n := rng.IntN(16); {
 	case n < 5:
 		s.kind, m = "get", getCall(id)
 	case n >= 10:
@@ -149,7 +156,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	var r *nodev1.KnowledgeBaseReply
 	for try := range tries {
 		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
-		reply, err := c.callCtx(ctx, m)
+		reply, err := h.call(ctx, c, m)
 		cancel()
 		was := s.result
 		if s.result = resultOf(h.t, s.kind, err); was == "unknown" && s.result == "none" {
@@ -173,6 +180,19 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	h.mu.Lock()
 	h.steps = append(h.steps, s)
 	h.mu.Unlock()
+}
+
+// call offers a search to the replica first, because under faults a router would seldom know of it.
+func (h *history) call(ctx context.Context, c *client, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	if nodes := c.p.Successors(identity(c.id), 1); m.GetSearch() != nil && len(nodes) > 0 {
+		direct := proto.CloneOf(m)
+		direct.Header = grain.InternalHeader(tenant)
+		if reply, err := c.p.AskReplica(ctx, nodes[0], identity(c.id), direct); err == nil {
+			h.onReplicas.Add(1)
+			return reply, nil
+		}
+	}
+	return c.callCtx(ctx, m)
 }
 
 // resultOf maps an error to a result of the model.
@@ -222,7 +242,6 @@ func (h *history) check(tc *testCluster, kbs []string) {
 	var ops []porcupine.Operation
 	for i, s := range h.steps {
 		if s.kind == "search" {
-			h.checkFound(s)
 			continue
 		}
 		ops = append(ops, porcupine.Operation{ClientId: i, Input: s, Call: s.begin, Return: s.end})
@@ -230,12 +249,8 @@ func (h *history) check(tc *testCluster, kbs []string) {
 	if got := porcupine.CheckOperationsTimeout(documentModel, ops, 30*time.Second); got != porcupine.Ok {
 		h.t.Errorf("the histories are not linearizable (%v): %+v", got, h.steps)
 	}
-	for _, b := range h.steps {
-		for _, a := range h.steps {
-			if a.doc[:3] == b.doc[:3] && a.end < b.begin && a.revision > b.revision && b.revision > 0 {
-				h.t.Errorf("the revision went back: %+v, then %+v", a, b)
-			}
-		}
+	for _, problem := range h.staleReads() {
+		h.t.Error(problem)
 	}
 	there := make(map[string]int)
 	for _, id := range kbs {
@@ -252,22 +267,60 @@ func (h *history) check(tc *testCluster, kbs []string) {
 	}
 }
 
+// staleReads describes the operations that missed what an earlier one had seen or done.
+func (h *history) staleReads() (problems []string) {
+	for _, b := range h.steps {
+		problems = append(problems, h.checkFound(b)...)
+		for _, a := range h.steps {
+			if a.doc[:3] == b.doc[:3] && a.end < b.begin && a.revision > b.revision && b.revision > 0 {
+				problems = append(problems, fmt.Sprintf("the revision went back: %+v, then %+v", a, b))
+			}
+		}
+	}
+	return problems
+}
+
+// The history is linearizable while heartbeats are lost, but not if the replica skips its revision check.
+func TestHistoriesCatchAReplicaThatSkipsTheRevisionCheck_A11_INV18(t *testing.T) {
+	t.Parallel()
+	for _, skips := range []bool{false, true} {
+		withReplica(t, nil, func(t *testing.T, a, b *peer) {
+			b.mu.Lock()
+			if skips {
+				b.lastReadIndex = make(map[string]proto.Message)
+			}
+			b.mu.Unlock()
+			a.faults.on("AskReplica", func(o op, _ func() error) error { return wait(o.ctx, time.Hour) })
+
+			h, rng := &history{t: t}, rand.New(rand.NewPCG(1, 1))
+			h.steps = []step{{kind: "add", doc: "two/alpha", text: "alpha"}, {kind: "add", doc: "two/beta", text: "beta"}}
+			for k := range 40 {
+				h.do(rng, b, "two/d0", fmt.Sprint("text ", k))
+			}
+			if stale := h.staleReads(); skips != (len(stale) > 0) || h.onReplicas.Load() < 5 {
+				t.Errorf("skips: %v; %d searches on the replica; stale: %v", skips, h.onReplicas.Load(), stale)
+			}
+		})
+	}
+}
+
 // checkFound checks that a search shows nothing that was deleted before it began,
 // and nothing that was never added.
-func (h *history) checkFound(s step) {
+func (h *history) checkFound(s step) (problems []string) {
 	for _, text := range s.found {
 		i := slices.IndexFunc(h.steps, func(a step) bool { return a.kind == "add" && a.text == text })
 		if i < 0 || h.steps[i].begin > s.end {
-			h.t.Errorf("%+v found what nobody had added", s)
+			problems = append(problems, fmt.Sprintf("%+v found what nobody had added", s))
 			continue
 		}
 		for _, d := range h.steps {
 			if d.kind == "remove" && d.result == "ok" && d.doc == h.steps[i].doc && d.begin > h.steps[i].end &&
 				d.end < s.begin {
-				h.t.Errorf("%+v found what %+v had deleted", s, d)
+				problems = append(problems, fmt.Sprintf("%+v found what %+v had deleted", s, d))
 			}
 		}
 	}
+	return problems
 }
 
 // readJournal counts the documents added, and checks that nothing is missing.

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/offload"
 	"granary.dev/granary/actors/redaction"
+	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -159,6 +160,7 @@ func New(d Config) *Grains {
 			Now:       d.Now,
 		},
 		Sites:         g.syncs,
+		Replication:   &replication.Config{Config: g.core, Network: d.Replicas, MaxReplicas: d.MaxReplicas},
 		ReceiptKey:    d.ReceiptKey,
 		NewVectors:    d.NewVectors,
 		ChildrenPerKB: d.ChildrenPerKB,
@@ -228,13 +230,16 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 		return tenantgrain.New(g.tenants, ident)
 	case grain.KindKB:
 		return kbgrain.New(g.kbs, ident)
+	case grain.KindReplica:
+		ident.Kind = grain.KindKB // whose journal it follows
+		return kbgrain.NewReplica(g.kbs, ident)
 	}
 	return nil
 }
 
-// Preload loads a knowledge base that this node is expected to own soon, see [kbgrain.Preload].
-func (g *Grains) Preload(ctx context.Context, kind, tenant, id string, loaded func()) error {
-	return kbgrain.Preload(ctx, g.kbs, storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}, loaded)
+// Preload loads a large knowledge base that this node is expected to own soon. Its next activation here continues from that.
+func (g *Grains) Preload(ctx context.Context, tenant, id string) error {
+	return g.kbs.Replication.Preload(ctx, storeapi.Identity{Kind: grain.KindKB, Tenant: tenant, ID: id})
 }
 
 // BackfillRedactions runs a [redaction.Backfill].
@@ -253,6 +258,9 @@ func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
 // EmbeddingQueries wraps the asker of a cluster's gateway, so that queries are embedded on this node and
 // not on the owner of the knowledge base.
 func (g *Grains) EmbeddingQueries(next grain.Asker) grain.Asker { return g.searcher.Forwarder(next) }
+
+// UsingReplicas wraps the asker of a cluster's gateway, so that replicas share the searches.
+func (g *Grains) UsingReplicas(next grain.Asker) grain.Asker { return g.kbs.Replication.Router(next) }
 
 // MultiSearcher returns the coordinator of paged searches and those in several knowledge bases.
 func (g *Grains) MultiSearcher() *multisearch.Coordinator {

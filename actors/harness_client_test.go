@@ -49,7 +49,7 @@ func (p *peer) createKB(id string) *client {
 
 func (c *client) send(ctx context.Context, m proto.Message) (proto.Message, error) {
 	if c.p != nil {
-		return c.p.Ask(ctx, grain.KindKB, c.tenant(), c.id, m)
+		return c.p.gateway.Ask(ctx, grain.KindKB, c.tenant(), c.id, m)
 	}
 	return (&nodeAsker{c.env.node}).Ask(ctx, grain.KindKB, c.tenant(), c.id, m)
 }

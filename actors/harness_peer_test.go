@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/apierror"
@@ -31,6 +32,8 @@ type peer struct {
 	faults     *faults
 	grains     *actors.Grains
 	host       *host
+	gateway    grain.Asker          // routes searches over replicas
+	tune       func(*actors.Config) // applied by boot; may be nil
 	slots      *sched.Scheduler
 
 	mu            sync.Mutex
@@ -41,8 +44,9 @@ type peer struct {
 	hasLease      bool
 	term          uint64
 	viewRefreshes int
-	closing       bool // the node is handing its grains over
-	partitioned   bool // lease renewals cannot reach the store
+	closing       bool                     // the node is handing its grains over
+	partitioned   bool                     // lease renewals cannot reach the store
+	lastReadIndex map[string]proto.Message // by knowledge base; if not nil, replicas skip their revision check
 	renewNow      chan struct{}
 }
 
@@ -114,7 +118,7 @@ func (p *peer) boot() {
 	deps := actors.Config{
 		ReceiptKey: receiptKey(),
 		Node:       p.id.Name,
-		Asker:      p,
+		Asker:      grainAsker{p},
 		Logger:     log,
 		Storage: actors.Storage{
 			Vectors:    &faultyPoints{p.tc.points, f},
@@ -130,7 +134,9 @@ func (p *peer) boot() {
 			Chunks:     &faultyChunks{g, f},
 		},
 		Membership: actors.Membership{
-			Owner: p,
+			Owner:       p,
+			Replicas:    p,
+			MaxReplicas: 2,
 			Format: func() int {
 				if p.tc.firstFormat.Load() {
 					return kb.FormatFirst
@@ -149,7 +155,11 @@ func (p *peer) boot() {
 	if p.tc.newModel {
 		deps.Embedder, deps.LegacyEmbedder = fakeEmbedder{f, "/next"}, fakeEmbedder{f: f}
 	}
+	if p.tune != nil {
+		p.tune(&deps)
+	}
 	p.grains = actors.New(deps)
+	p.gateway = p.grains.UsingReplicas(p)
 	p.host = newHost(p.grains)
 }
 
@@ -181,7 +191,7 @@ func (p *peer) renew(way time.Duration) error {
 	}
 	p.mu.Unlock()
 	if news {
-		p.host.drain(func(id storeapi.Identity) bool { _, ok := p.Claim(id); return !ok })
+		p.host.drain(func(id storeapi.Identity) bool { _, ok := p.Claim(id); return !ok && id.Kind != grain.KindReplica })
 		p.grains.Waker().Kick()
 	}
 	return nil
@@ -204,7 +214,7 @@ func (p *peer) applyView(v placementView) {
 func (p *peer) pending() int {
 	n := 0
 	for _, id := range p.host.active() {
-		if p.view.owner(id) != p.id.Name {
+		if p.view.owner(id) != p.id.Name && id.Kind != grain.KindReplica {
 			n++
 		}
 	}

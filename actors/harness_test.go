@@ -161,6 +161,7 @@ func (env *testEnv) start() {
 			Chunks:    &faultyChunks{env.store, f},
 			Full:      env.opts.diskFull,
 		},
+		Membership: actors.Membership{Replicas: ask, MaxReplicas: 2},
 		Ingestion: actors.Ingestion{
 			Parser:  fakeParser{f},
 			Fetcher: fakeFetcher{f},
@@ -221,10 +222,11 @@ func (env *testEnv) start() {
 		Name:        "node-1",
 		Logger:      log,
 		MailboxSize: 2048,
-		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: env.grains.New}, {
-			Name: grain.KindKB,
-			New:  env.grains.New,
-		}},
+		Kinds: []cluster.Kind{
+			{Name: grain.KindTenant, New: env.grains.New},
+			{Name: grain.KindKB, New: env.grains.New},
+			{Name: grain.KindReplica, New: env.grains.New, IsReplica: true},
+		},
 		SweepInterval: sweep,
 		TrimAfter:     orDefault(env.opts.trimAfter, 1000*time.Hour),
 		IdleTimeout:   orDefault(env.opts.idleTimeout, 2000*time.Hour),

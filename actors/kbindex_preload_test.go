@@ -1,12 +1,10 @@
 package actors_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/actors/grain"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -14,32 +12,21 @@ import (
 // Without a memory limit, even a large index is unloaded when it is idle.
 var preloadOptions = envOptions{children: 4, slots: 8, largeIndex: 16, idleTimeout: time.Minute}
 
-// preload preloads the knowledge base "notes", and reports whether anything was kept. end waits until it is released.
-func (env *testEnv) preload() (kept bool, end func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	loaded, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		id := identity("notes")
-		if err := env.grains.Preload(ctx, grain.KindKB, id.Tenant, id.ID, func() { close(loaded) }); err != nil {
-			env.t.Error(err)
-		}
-	}()
-
-	select {
-	case <-loaded:
-		kept = true
-	case <-done:
-	}
-	return kept, func() {
-		cancel()
-		<-done
+// preload preloads the knowledge base "notes", or keeps its preload for another minute.
+func (env *testEnv) preload() {
+	env.t.Helper()
+	if err := env.grains.Preload(env.t.Context(), tenant, "notes"); err != nil {
+		env.t.Fatal(err)
 	}
 }
 
-func (env *testEnv) awaitPassivation() {
+func (env *testEnv) keepPreloadUntilPassivation() {
 	env.t.Helper()
-	if time.Sleep(5 * time.Minute); !env.owner("notes").Released {
+	for range 10 {
+		env.preload()
+		time.Sleep(30 * time.Second)
+	}
+	if !env.owner("notes").Released {
 		env.t.Fatal("the knowledge base is still active")
 	}
 }
@@ -57,10 +44,8 @@ func TestAPreloadCatchesUpWithThePreviousOwner_A4_INV8(t *testing.T) {
 		c := env.createNotes(10, 60)
 		c.setTeam("note14", "red")
 		epoch := env.owner("notes").Epoch
-		kept, end := env.preload()
-		defer end()
-		if !kept || env.owner("notes").Epoch != epoch {
-			t.Fatalf("kept: %v; a preload must not acquire", kept)
+		if env.preload(); env.owner("notes").Epoch != epoch {
+			t.Fatal("a preload must not acquire")
 		}
 
 		c.do(c.remove("note11"))
@@ -70,7 +55,7 @@ func TestAPreloadCatchesUpWithThePreviousOwner_A4_INV8(t *testing.T) {
 		c.version("note13", "the note of replaced")
 		c.version("note60", "the note of day60x")
 		c.setTeam("note14", "blue")
-		env.awaitPassivation()
+		env.keepPreloadUntilPassivation()
 
 		states, shards := env.faults.count("LoadSnapshot"), env.faults.count("LoadIndex")
 		c.wantNotes(14, 61)
@@ -110,11 +95,10 @@ func TestAPreloadOfAnotherIncarnationOrGenerationIsNotUsed_INV8(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
 				c := env.createNotes(10, 60)
-				_, end := env.preload()
-				defer end()
+				env.preload()
 
 				change(env, c)
-				env.awaitPassivation()
+				env.keepPreloadUntilPassivation()
 
 				shards := env.faults.count("LoadIndex")
 				c.wantWord("day10x")
@@ -133,17 +117,16 @@ func TestAnUnusedPreloadIsFreed_A4(t *testing.T) {
 	opts.indexBytes = 1 << 30
 	withEnv(t, opts, func(t *testing.T, env *testEnv) {
 		c := env.createNotes(10, 15)
-		if kept, end := env.preload(); kept {
-			end()
+		if env.preload(); env.memory.Stats().Indexes > 1 {
 			t.Fatal("a small knowledge base was preloaded")
 		}
 
 		c.queueNotes(env, 15, 40)()
 		time.Sleep(20 * time.Second)
 		env.restart()
-		_, end := env.preload()
+		env.preload()
 		held := env.memory.Stats().Held
-		end()
+		time.Sleep(2 * time.Minute)
 		if synctest.Wait(); held == 0 || env.memory.Stats().Held != 0 {
 			t.Errorf("the preload held %d bytes, and %d afterwards", held, env.memory.Stats().Held)
 		}

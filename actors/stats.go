@@ -2,6 +2,7 @@ package actors
 
 import (
 	"granary.dev/granary/actors/offload"
+	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -30,6 +31,7 @@ type Stats struct {
 
 	Indexes    search.MemoryStats
 	Connectors sourcesync.Stats
+	Replicas   replication.Stats
 
 	// Webhook delivery attempts by outcome: accepted, to be retried, or given up.
 	Delivered, Undelivered, GivenUp int64
@@ -58,6 +60,7 @@ func (g *Grains) Stats() Stats {
 		Queues:               g.queues.Stats(),
 		Permits:              g.permits.Stats(),
 		Connectors:           g.syncs.Stats(),
+		Replicas:             g.kbs.Replication.Stats(),
 	}
 	if g.cfg.Slots != nil {
 		s.Slots = g.cfg.Slots.Stats()

@@ -7,8 +7,9 @@ import (
 
 // Usage is what one knowledge base uses of a node.
 type Usage struct {
-	Cores  float64 // that its work has recently kept busy, see [sched.Usage]
-	Memory search.OwnerUsage
+	Cores       float64 // that its work has recently kept busy, see [sched.Usage]
+	SearchCores float64 // the part of Cores that went into searches
+	Memory      search.OwnerUsage
 }
 
 // Usage returns the knowledge bases that have recently worked on this node, or hold memory for an index.
@@ -18,8 +19,9 @@ func (g *Grains) Usage() map[sched.KnowledgeBase]Usage {
 		all[sched.KnowledgeBase(owner)] = Usage{Memory: memory}
 	}
 
+	searchCores := g.queues.SearchUsage.Cores()
 	for id, cores := range g.queues.Usage.Cores() {
-		all[id] = Usage{Cores: cores, Memory: all[id].Memory}
+		all[id] = Usage{Cores: cores, SearchCores: searchCores[id], Memory: all[id].Memory}
 	}
 	return all
 }

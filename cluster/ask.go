@@ -121,15 +121,19 @@ func (n *Node) attempt(
 	if isRemote {
 		return n.attemptRemote(ctx, s, id, hash, msg, deadline)
 	}
+	return n.attemptLocal(&Call{request: msg, caller: ctx, deadline: deadline}, id, hash, left)
+}
 
+// attemptLocal is [Node.attempt] for an actor on this node.
+func (n *Node) attemptLocal(c *Call, id *Identity, hash uint64, left time.Duration) attemptResult {
 	w := n.waiters.Get().(*waiter)
-	c := &Call{request: msg, caller: ctx, deadline: deadline, wake: w.wake}
+	c.wake = w.wake
 	if again, err := n.send(c, id, hash); err != nil {
 		n.waiters.Put(w)
 		return attemptResult{err: err, retry: again}
 	}
 
-	err := w.wait(ctx, c, left)
+	err := w.wait(c.caller, c, left)
 	n.waiters.Put(w) // reusable on every path, see waiter
 	if err != nil {
 		return attemptResult{err: err}
@@ -143,7 +147,7 @@ func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 		if !n.running() {
 			return retryNever, n.notRunning(id)
 		}
-		if !n.snapshot.Load().local(hash, id.Tenant) {
+		if !n.mayHost(id, hash) {
 			// The view has changed since the caller chose this node.
 			return retryElsewhere, &Error{Reason: ReasonUnavailable, Identity: *id}
 		}

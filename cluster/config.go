@@ -28,9 +28,12 @@ type Kind struct {
 	// Request and Reply create empty messages for decoding remote calls and replies. They are required with
 	// Config.Shared.
 	Request, Reply func() proto.Message
-	// Preload, if not nil, loads a grain that this node is expected to own soon, without acquiring it, and then calls
-	// loaded. It returns when the grain's next activation has taken what it loaded, or when ctx ends.
-	Preload func(ctx context.Context, kind, tenant, id string, loaded func()) error
+	// Preload, if not nil, loads a grain that this node is expected to own soon, without acquiring it. It returns when
+	// the grain is loaded. If ctx ends first, the load goes on.
+	Preload func(ctx context.Context, tenant, id string) error
+	// IsReplica marks actors that own nothing, so that each node can have one of an identity. They are called with
+	// [Node.AskOn], are neither handed off nor listed, and stop themselves.
+	IsReplica bool
 }
 
 // Config configures a [Node]. Zero durations and sizes mean the default.

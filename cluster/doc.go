@@ -88,6 +88,8 @@
 // need not wait for the lease once none is left. [Node.Right] tells a grain whether the node may acquire it, and
 // [Node.Lease] whether it may serve a read from memory. The store, not this package, fences off a stale owner.
 //
+// [Node.AskOn] addresses a replica: an actor that follows a grain on one of its [Node.Successors], and owns nothing.
+//
 // [Node.RunStep] addresses a node instead of a grain. It carries work that needs no ownership, so gossip alone says
 // which nodes take it.
 //

@@ -15,7 +15,7 @@ import (
 func (n *Node) handOff() {
 	s := n.snapshot.Load()
 	began := false
-	n.registry.each(func(a *activation) {
+	n.registry.eachGrain(func(a *activation) {
 		if !s.local(a.hash, a.id.Tenant) && a.move(n.membership) {
 			began = true
 		}

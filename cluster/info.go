@@ -30,7 +30,7 @@ func (n *Node) Activations() []ActivationInfo {
 
 func (n *Node) eachActivation(f func(ActivationInfo)) {
 	now := n.clock.Load()
-	n.registry.each(func(a *activation) {
+	n.registry.eachGrain(func(a *activation) {
 		a.mu.Lock()
 		i := ActivationInfo{
 			Identity: a.id,

@@ -136,7 +136,7 @@ func (s *membership) homes(now *snapshot, all []protocol.Candidate) map[string]s
 		}
 	}
 	out := make(map[string]string)
-	s.node.registry.each(func(a *activation) {
+	s.node.registry.eachGrain(func(a *activation) {
 		if o, guest := now.view.Override(a.id.Tenant); !guest || !o.Auto {
 			return
 		}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -20,19 +19,16 @@ import (
 const (
 	// preloadTimeout is how long a change of the view waits for its preloads. Those in progress then go on.
 	preloadTimeout = 15 * time.Second
-	// preloadLifetime is how long a preload waits for its grain. It covers preloadTimeout and a whole drain.
-	preloadLifetime = time.Minute
 
 	concurrentPreloads  = 4   // that one change of the view waits for
 	maxFailoverPreloads = 256 // that a node asks for under one view
 )
 
-// preloader requests preloads from other nodes, and runs those of this node.
+// preloader requests preloads from other nodes, and starts those of this node.
 type preloader struct {
 	s *membership
 
-	mu      sync.Mutex
-	running map[Identity]chan struct{} // each is closed when its grain is loaded
+	mu sync.Mutex
 
 	// The failovers that were prepared under one view.
 	failoverView int64
@@ -185,8 +181,8 @@ func (p *preloader) beforeFailover(now protocol.View, owner protocol.NodeID, id 
 		p.without[owner] = place
 	}
 
-	if to, ok := p.without[owner].Owner(id); ok {
-		p.spawn(func() {
+	if to, ok := p.without[owner].Owner(id); ok && p.s.ctx.Err() == nil {
+		p.s.wg.Go(func() {
 			ctx, cancel := context.WithTimeout(p.s.ctx, adminTimeout)
 			defer cancel()
 			_ = p.request(ctx, next, to, id) // the preload goes on, and nobody waits for it
@@ -194,20 +190,11 @@ func (p *preloader) beforeFailover(now protocol.View, owner protocol.NodeID, id 
 	}
 }
 
-// spawn runs f on a goroutine that Stop waits for, and reports whether it did. The caller holds mu.
-func (p *preloader) spawn(f func()) bool {
-	if p.s.ctx.Err() != nil {
-		return false
-	}
-	p.s.wg.Go(f)
-	return true
-}
-
 // awaitSpawns returns once no goroutine can be spawned any more. The membership's context must have ended.
 func (p *preloader) awaitSpawns() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running = nil
+	clear(p.failovers)
 }
 
 // serve preloads a grain on this node, and waits until it is loaded or ctx ends.
@@ -228,51 +215,5 @@ func (p *preloader) serve(ctx context.Context, r *nodev1.PreloadGrain) error {
 		return nil // it has arrived already
 	}
 
-	select {
-	case <-p.start(kind, id):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// start returns a channel that is closed when a grain is loaded, or its preload has failed.
-func (p *preloader) start(kind *Kind, id Identity) <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	if loaded := p.running[id]; loaded != nil {
-		return loaded
-	}
-
-	loaded := make(chan struct{})
-	if !p.spawn(func() { p.run(kind, id, sync.OnceFunc(func() { close(loaded) })) }) {
-		close(loaded)
-		return loaded
-	}
-
-	if p.running == nil {
-		p.running = make(map[Identity]chan struct{})
-	}
-	p.running[id] = loaded
-	return loaded
-}
-
-func (p *preloader) run(kind *Kind, id Identity, loaded func()) {
-	defer loaded()
-	ctx, cancel := context.WithTimeout(p.s.ctx, preloadLifetime)
-	defer cancel()
-
-	began := time.Now()
-	err := kind.Preload(ctx, id.Kind, id.Tenant, id.ID, func() {
-		p.s.log.Info("grain preloaded", slog.String("grain", id.String()), slog.Duration("took", time.Since(began)))
-		loaded()
-	})
-	if err != nil && !errors.Is(err, context.Canceled) {
-		p.s.log.Warn("failed to preload a grain", slog.String("grain", id.String()), slog.Any("error", err))
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.running, id)
+	return kind.Preload(ctx, id.Tenant, id.ID)
 }

@@ -39,12 +39,11 @@ func (l *preloadLog) install(cfg *cluster.Config) {
 		return slowGrain{newGrain(kind, tenant, id)}
 	}
 
-	cfg.Kinds[0].Preload = func(_ context.Context, _, _, id string, loaded func()) error {
+	cfg.Kinds[0].Preload = func(_ context.Context, _, id string) error {
 		time.Sleep(50 * time.Millisecond)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.nodes[kb(id)] = cfg.Name
-		loaded()
 		return nil
 	}
 }

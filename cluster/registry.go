@@ -127,8 +127,7 @@ func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Ca
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	queued, parked = a.close()
-	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() ||
-		!r.node.snapshot.Load().local(a.hash, a.id.Tenant) {
+	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() || !r.node.mayHost(&a.id, a.hash) {
 		return nil, queued, parked
 	}
 	heir = r.insert(s, a.kind, &a.id, a.hash)

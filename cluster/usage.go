@@ -48,7 +48,7 @@ func (s *membership) measureGrains() map[Identity]grainLoad {
 // sumByTenant returns the load of each tenant that has an active grain.
 func (s *membership) sumByTenant(grains map[Identity]grainLoad) map[string]grainLoad {
 	tenants := make(map[string]grainLoad)
-	s.node.registry.each(func(a *activation) {
+	s.node.registry.eachGrain(func(a *activation) {
 		sum, own := tenants[a.id.Tenant], grains[a.id]
 		tenants[a.id.Tenant] = grainLoad{cpu: sum.cpu + own.cpu, memory: sum.memory + own.memory}
 	})

@@ -25,6 +25,16 @@ func (c *Core) Head() int64 { return c.head }
 // Committed returns the sequence number of the last committed event.
 func (c *Core) Committed() int64 { return c.committed }
 
+// CommittedHash returns the hash of the last committed event.
+func (c *Core) CommittedHash() []byte {
+	for _, w := range c.Uncommitted() {
+		if len(w.Events) > 0 {
+			return w.hashBefore
+		}
+	}
+	return c.hash
+}
+
 // Err returns why this activation has ended, or nil while it may decide.
 func (c *Core) Err() error { return c.broken }
 

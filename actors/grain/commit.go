@@ -33,6 +33,7 @@ var System = Origin{Principal: "system"}
 // A Write is one decision that waits for its commit.
 type Write struct {
 	Events        []storeapi.Event
+	hashBefore    []byte // of the event that precedes them
 	idem          *storeapi.Idempotency
 	claim         []string           // blobs that the events reference
 	SetCounters   []storeapi.Counter // committed with the events, or alone
@@ -105,7 +106,7 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 		return nil, err
 	}
 
-	w := &Write{Events: make([]storeapi.Event, len(events))}
+	w := &Write{Events: make([]storeapi.Event, len(events)), hashBefore: c.hash}
 	now := c.cfg.Now()
 	hash := c.hash
 	for i, ev := range events {

@@ -21,6 +21,9 @@ import (
 const (
 	KindTenant = "tenant"
 	KindKB     = "kb"
+
+	// KindReplica is the actor that follows a knowledge base on another node. It has no journal.
+	KindReplica = "replica"
 )
 
 // An Asker calls other grains, on any node. Its errors are *apierror.Error or the context's.
@@ -64,7 +67,7 @@ type Config struct {
 	Failures     Failures // of this node's grains
 	brokenChains atomic.Int64
 	smallSaves   saveSlots
-	preloads     sync.Map // storeapi.Identity → *preload
+	followers    sync.Map // storeapi.Identity → *Follower
 }
 
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify.

@@ -217,11 +217,14 @@ func (c *Core) Idle() bool {
 	return c.phase == phaseActive && c.broken == nil && c.reads == nil && len(c.keyed) == 0 && c.AllCommitted()
 }
 
-// Tell sends the grain a message from any goroutine. It drops messages to a stopped actor, such as those
-// of a late timer, because protoactor would start a goroutine for the dead letter.
-func (c *Core) Tell(msg any) {
-	if _, alive := c.root.ActorSystem().ProcessRegistry.GetLocal(c.self.GetId()); alive {
-		c.root.Send(c.self, msg)
+// Tell sends the grain a message from any goroutine.
+func (c *Core) Tell(msg any) { Tell(c.root, c.self, msg) }
+
+// Tell sends an actor a message. It drops messages to a stopped actor, such as those of a late timer, because
+// protoactor would start a goroutine for the dead letter.
+func Tell(root *actor.RootContext, to *actor.PID, msg any) {
+	if _, alive := root.ActorSystem().ProcessRegistry.GetLocal(to.GetId()); alive {
+		root.Send(to, msg)
 	}
 }
 

@@ -58,7 +58,7 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 		return m
 	}
 	m.owned = true
-	if !c.continuePreload(ctx, m) {
+	if !c.continueFollower(ctx, m) {
 		if m.head >= longJournal && c.cfg.OnLongLoad != nil {
 			c.cfg.OnLongLoad()
 		}

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/redaction"
+	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -40,6 +41,8 @@ type Config struct {
 	Queues   *sched.Queues
 	Cache    *cache.Cache // nil: nothing is cached
 	Indexes  *kbindex.Factory
+
+	Replication *replication.Config
 
 	Models   *models.Set
 	Permits  *sched.PermitPool
@@ -69,6 +72,7 @@ type Config struct {
 type counts struct {
 	erasedDocuments, erasedKnowledgeBases, erasureFailures atomic.Int64
 	ready, retried, failed                                 atomic.Int64
+	runningSearches                                        atomic.Int32
 	builds                                                 buildBoard
 	queue                                                  queueTotals
 }
@@ -82,7 +86,9 @@ type Stats struct {
 }
 
 // New returns the grain of a knowledge base.
-func New(cfg *Config, id storeapi.Identity) actor.Actor {
+func New(cfg *Config, id storeapi.Identity) actor.Actor { return newGrain(cfg, id) }
+
+func newGrain(cfg *Config, id storeapi.Identity) *kbGrain {
 	g := &kbGrain{base: base{cfg: cfg, operations: operations}}
 	g.Init(cfg.Config, id, g)
 	return g

@@ -44,6 +44,7 @@ type eraser struct {
 	registrar *registrar
 	searchLog *searchLog
 	notifier  *notifier
+	replicas  *replicator
 
 	queue         []deletion // if the activation ends first, the wake-up row brings them back
 	counted       []deletion // by an earlier activation, which did not finish their removal
@@ -262,7 +263,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 // redactBatch finishes a batch once the store no longer describes its documents.
 func (e *eraser) redactBatch(batch []deletion) {
 	if !slices.ContainsFunc(e.stillDeleting(batch), e.redactor.isPending) {
-		e.finishBatch(batch)
+		e.awaitReplicas(batch)
 		return
 	}
 
@@ -274,6 +275,15 @@ func (e *eraser) redactBatch(batch []deletion) {
 		}
 		e.redactBatch(batch)
 	})
+}
+
+// awaitReplicas finishes a batch once its documents have left the replicas too.
+func (e *eraser) awaitReplicas(batch []deletion) {
+	var revision int64
+	for _, d := range e.stillDeleting(batch) {
+		revision = max(revision, d.Deletion().Seq)
+	}
+	e.replicas.whenApplied(revision, func() { e.finishBatch(batch) })
 }
 
 // finishBatch commits the end of the erased documents together with their receipts.

@@ -79,9 +79,11 @@ func (e *eraser) removeAll() {
 			return
 		}
 		e.quota.forgetGrant()
-		if e.isDeleting(uid) {
-			e.issuePendingReceipts(e.pendingDocuments(), func() { e.recordDeleted(uid) })
-		}
+		e.replicas.whenApplied(e.Committed(), func() {
+			if e.isDeleting(uid) {
+				e.issuePendingReceipts(e.pendingDocuments(), func() { e.recordDeleted(uid) })
+			}
+		})
 	})
 }
 

@@ -82,6 +82,11 @@ func (g *kbGrain) recordUse(m *nodev1.KnowledgeBaseCall) {
 	}
 }
 
+// isUseUnrecorded reports whether a use at this time has to be committed before it is answered.
+func (g *kbGrain) isUseUnrecorded() bool {
+	return g.kb.Idle() > 0 && (g.storingUse || g.kb.RoundUseTime(g.cfg.Now()).After(g.lastUse))
+}
+
 // deleteIfIdle deletes the knowledge base if it was unused for its idle timeout, and reports whether it did.
 func (g *kbGrain) deleteIfIdle(now time.Time) bool {
 	events := g.kb.EndIdle(g.lastUse, now)

@@ -325,10 +325,10 @@ func (r *rebuilder) vectorStoreFor(model, requested string) (string, error) {
 }
 
 // searchNotice returns the notice for a semantic or hybrid search while some documents lack usable vectors.
-func (r *rebuilder) searchNotice(access *retrieval.Access) string {
-	n := r.countUnbuilt().keywordOnly
+func (b *base) searchNotice(access *retrieval.Access) string {
+	n := b.countUnbuilt().keywordOnly
 	if n > 0 && access.Restricted {
-		n = r.countVisibleStale(access)
+		n = b.countVisibleStale(access)
 	}
 	if n == 0 {
 		return ""

@@ -70,6 +70,12 @@ func recordMailboxTime(b *base, message any, began time.Time) {
 // Vacant reports that the knowledge base is not known to exist, so that the cluster map omits its grain.
 func (g *kbGrain) Vacant() bool { return g.kb == nil || g.kb.Phase() != kb.PhaseActive }
 
+// SlowToLoad tells the cluster that the next owner should preload this knowledge base. One whose index is not in
+// memory makes its next search wait on any node.
+func (g *kbGrain) SlowToLoad() bool {
+	return g.kb != nil && g.work != nil && g.work.index.Loaded() && g.cfg.Indexes.IsLarge(g.kb)
+}
+
 // ReceiveOwn implements [grain.Behavior]. It handles the messages of runs, timers and background work.
 func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
@@ -137,9 +143,9 @@ func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (_ grain.State, 
 
 // Adopt implements [grain.Behavior].
 func (g *kbGrain) Adopt(s grain.State, counters []storeapi.Counter) {
-	if preloaded, ok := s.(preloadedState); ok {
-		g.kb = preloaded.KB
-		g.ensureWork().index.Adopt(preloaded.index)
+	if followed, ok := s.(followedState); ok {
+		g.kb = followed.KB
+		g.ensureWork().index.Adopt(followed.index)
 	} else {
 		g.kb = s.(kbState).KB
 	}

@@ -39,16 +39,16 @@ func (r *rebuilder) interimTimeLeft() *durationpb.Duration {
 
 // visibleInterim describes the interim vectors of the documents that a search may show. A restricted caller
 // gets no estimate, because it depends on hidden documents (INV17).
-func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Interim) {
-	model, interim := r.cfg.Models.Of(r.kb), r.countUnbuilt().interim
+func (b *base) visibleInterim(access *retrieval.Access, timeLeft func() *durationpb.Duration) (out retrieval.Interim) {
+	model, interim := b.cfg.Models.Of(b.kb), b.countUnbuilt().interim
 	if interim == 0 {
 		return out
 	}
 	if !access.Restricted {
-		return retrieval.Interim{Documents: int32(interim), TimeLeft: r.interimTimeLeft()}
+		return retrieval.Interim{Documents: int32(interim), TimeLeft: timeLeft()}
 	}
 	out.Documents = int32(
-		r.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }),
+		b.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }),
 	)
 	return out
 }

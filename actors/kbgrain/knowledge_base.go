@@ -54,6 +54,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		ReindexModel:    g.work.rebuilder.impliedModel(nil),
 		Labels:          g.kb.Labels(),
 		History:         historyProto(g.kb),
+		ReplicaCount:    int32(g.kb.Replicas()),
 	}
 	s.addAssistant(out.GetEffectiveConfig())
 	s.addFigures(out.GetEffectiveConfig())
@@ -77,6 +78,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	} else {
 		out.FailedConnectors = g.kb.Connectors.Failed() // a run can fail over a hidden document
 		out.Throughput = g.work.runner.throughput()
+		out.Replicas = g.work.replicator.describe()
 	}
 	return out
 }
@@ -118,6 +120,7 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 		Labels:       r.GetLabels(),
 		Idle:         r.GetExpireAfterIdle().AsDuration(),
 		KeepVersions: r.GetKeepVersions().AsDuration(),
+		Replicas:     int(r.GetReplicaCount()),
 	})
 	for _, e := range events {
 		if c, ok := e.(*kb.Created); ok {
@@ -142,8 +145,12 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 					Labels:          r.GetLabels(),
 					ExpireAfterIdle: r.GetExpireAfterIdle(),
 					KeepVersions:    r.GetKeepVersions(),
+					ReplicaCount:    r.GetReplicaCount(),
 				}}}
 		}
+	}
+	if err == nil {
+		err = g.work.replicator.review(int(r.GetReplicaCount()), &d)
 	}
 	return d, err
 }
@@ -167,6 +174,11 @@ func (g *kbGrain) decideUpdate(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	d := decision{events: events, reply: g.knowledgeBaseReply}
 	if changesListEntry(g.kb, events) {
 		d.after = g.work.registrar.register
+	}
+	if slices.Contains(r.GetUpdateMask().GetPaths(), "replica_count") {
+		if err := g.work.replicator.review(int(k.GetReplicaCount()), &d); err != nil {
+			return decision{}, err
+		}
 	}
 	return reviewHiddenFields(g.kb, d)
 }
@@ -195,6 +207,7 @@ func patchOf(k *granaryv1.KnowledgeBase) kb.Patch {
 		Labels:       k.GetLabels(),
 		Idle:         k.GetExpireAfterIdle().AsDuration(),
 		KeepVersions: k.GetKeepVersions().AsDuration(),
+		Replicas:     int(k.GetReplicaCount()),
 	}
 }
 

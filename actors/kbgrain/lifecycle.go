@@ -90,6 +90,7 @@ func (g *kbGrain) Resume(ctx actor.Context) {
 func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w := g.ensureWork()
 	w.index.ApplyCommits(done)
+	w.replicator.update()
 	w.quota.releaseFreed(done)
 	w.rebuilder.trackCommits(done)
 	w.redactor.trackCommits(done)
@@ -230,6 +231,7 @@ func (g *kbGrain) trim() {
 		case w.index.StaysLoaded():
 			w.index.Trim()
 		case !w.index.Dirty():
+			w.replicator.dismiss()
 			g.dropWork()
 		}
 	})
@@ -257,9 +259,13 @@ func (g *kbGrain) Passivate() {
 	}
 	g.saveWork(func() {
 		// The node asks again from time to time, so a grain leaves after its large index has been evicted.
-		if g.isAtRest() && (g.work == nil || !g.work.index.StaysLoaded()) {
-			g.Leave()
+		if !g.isAtRest() || g.work != nil && g.work.index.StaysLoaded() {
+			return
 		}
+		if g.work != nil {
+			g.work.replicator.dismiss()
+		}
+		g.Leave()
 	})
 }
 

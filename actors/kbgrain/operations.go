@@ -713,6 +713,17 @@ func newOperations() operationTable {
 		},
 
 		// Signals
+		key[nodev1.KnowledgeBaseCall_ReadIndex](): {
+			kind:   kindRead,
+			handle: withSettings(readIndex),
+			resend: grain.ResendRead, // the searches that it reports are lost with an activation that did not reply
+		},
+		key[nodev1.KnowledgeBaseCall_ReadRescoringVectors](): {
+			kind:   kindRead,
+			queue:  queueScan,
+			handle: ifExists(readRescoringVectors),
+			resend: grain.ResendRead,
+		},
 		key[nodev1.KnowledgeBaseCall_Wake](): {
 			kind:   kindSignal,
 			handle: (*kbGrain).handleWake,

@@ -26,14 +26,21 @@ const (
 // must run off the mailbox.
 func (b *base) runQueued(ctx context.Context, c grain.Call, work func(context.Context) error) error {
 	m, _ := c.Request().(*nodev1.KnowledgeBaseCall)
-	queue, needsSlot := b.cfg.queueOf(b.operations.lookUp(m))
+	op := b.operations.lookUp(m)
+	queue, needsSlot := b.cfg.queueOf(op)
 
 	id := b.ID()
 	turn, err := sched.Enter(ctx, queue, id.Tenant)
 	if err != nil {
 		return err
 	}
-	defer func() { b.cfg.Queues.Usage.Add(id.Tenant, id.ID, turn.End()) }()
+	defer func() {
+		used := turn.End()
+		b.cfg.Queues.Usage.Add(id.Tenant, id.ID, used)
+		if op.kind == kindSearch {
+			b.cfg.Queues.SearchUsage.Add(id.Tenant, id.ID, used)
+		}
+	}()
 
 	if needsSlot {
 		if err := turn.Acquire(ctx); err != nil {

@@ -15,17 +15,22 @@ import (
 
 // searchAccess returns what a search may show.
 func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
-	reader := g.readerOf(h)
+	return g.accessUnder(g.work.policies.committed(g.kb.Access.Policy(), g.Committed()), h)
+}
+
+// accessUnder is searchAccess for a caller that knows the committed policy.
+func (b *base) accessUnder(policy kb.Policy, h *nodev1.Header) retrieval.Access {
+	reader := b.readerOf(h)
 	if reader == nil {
 		return retrieval.Access{}
 	}
+
 	// A committed document may have a rule that the decided state has dropped.
-	policy := g.work.policies.committed(g.kb.Access.Policy(), g.Committed())
-	restricted := g.kb.Access.InUse() || reader.Filter != nil && g.kb.Access.HoldsMetadata() ||
-		policy.Revision != g.kb.Access.Policy().Revision
+	restricted := b.kb.Access.InUse() || reader.Filter != nil && b.kb.Access.HoldsMetadata() ||
+		policy.Revision != b.kb.Access.Policy().Revision
 
 	// Replaced records stay in the statistics of an index until a merge, and may have a field that is hidden now.
-	hidden := g.hiddenFields(h)
+	hidden := b.hiddenFields(h)
 	return retrieval.Access{Reader: reader, Policy: policy, Restricted: restricted || !hidden.IsZero(), Hidden: hidden}
 }
 

@@ -10,8 +10,6 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -199,18 +197,10 @@ func (s *searchCall) awaitExpiry() bool {
 // parse validates the request.
 func (s *searchCall) parse() bool {
 	var err error
-	s.request, err = retrieval.Parse(s.msg.GetSearch())
-	if err == nil {
-		err = s.request.Restrict(s.msg.GetHeader(), s.g.hiddenFields(s.msg.GetHeader()))
-	}
-	if err != nil {
+	if s.request, err = s.g.parseSearch(s.msg); err != nil {
 		s.call.Reply(wire.ErrorReply(err), nil)
-		return false
 	}
-
-	s.request.Embeddings = s.msg.GetQueryEmbeddings()
-	s.request.Part = s.msg.GetSearchPart()
-	return true
+	return err == nil
 }
 
 // awaitMinRevision lets a caller read its own writes: it waits until the requested revision is committed.
@@ -228,17 +218,9 @@ func (s *searchCall) awaitMinRevision() bool {
 
 // resolveConfig fixes the settings that the search runs with.
 func (s *searchCall) resolveConfig() bool {
-	g, w := s.g, s.g.work
-	s.target = retrieval.Target{
-		KB:            g.ID().ID,
-		Scope:         g.scope(),
-		Stale:         s.stale,
-		Retention:     g.kb.Documents.Retention(),
-		Config:        w.settings.effective(s.request.Override),
-		ConfigVersion: g.kb.ConfigVersion(),
-		TenantVersion: w.settings.version(),
-		Began:         time.Now(),
-	}
+	w := s.g.work
+	s.target = w.settings.newTarget(&s.request)
+	s.target.Stale = s.stale
 
 	if countsInAnalytics(s.msg) {
 		s.target.Log = w.searchLog.recorder()
@@ -263,7 +245,7 @@ func (s *searchCall) logSharedQuery() bool {
 	}
 
 	if s.target.Log != nil {
-		s.target.Log.RecordShared(s.msg.GetSearch().GetQuery(), answered)
+		s.g.work.searchLog.recorder().RecordShared(s.msg.GetSearch().GetQuery(), answered)
 	}
 	s.call.Reply(
 		&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &granaryv1.SearchResponse{}}},
@@ -283,17 +265,10 @@ func (s *searchCall) selectIndex() bool {
 	g.work.index.Select(t)
 	t.StateHash = g.StateHash()
 	t.Revision = g.Committed()
-	t.OldestRevision = g.kb.Versions.OldestRevision()
 
 	t.Access = g.searchAccess(s.msg.GetHeader())
 	s.call = g.markBypass(s.call, s.msg.GetHeader())
-
-	// The counts cover only what the caller may see, or they would reveal hidden documents.
-	t.Pending = g.pendingDocuments(&t.Access)
-	if usesVectors := t.Config.Mode != settings.ModeKeyword; usesVectors {
-		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
-		t.Interim = g.work.rebuilder.visibleInterim(&t.Access)
-	}
+	g.describeState(t, g.work.rebuilder.interimTimeLeft)
 	return true
 }
 
@@ -320,13 +295,11 @@ func (s *searchCall) run() bool {
 	c := s.call
 	q := s.g.cfg.Searcher.NewQuery(s.request, s.target)
 	pin := s.g.work.index.Pin() // keeps the index loaded until the search ends
+	_, nodes := s.g.work.replicator.nodes()
 
 	go func() {
 		defer pin.Release()
-		defer q.Close()
-
-		grain.GrowStack(0)
-		s.g.replyWith(c, q.Reply)
+		s.g.runSearch(c, q, nodes)
 	}()
 	return false
 }
@@ -339,37 +312,6 @@ func isSearch(c grain.Call) bool {
 // needsOverlay reports whether a search asks for another revision or generation than the current one.
 func needsOverlay(r *granaryv1.SearchRequest) bool {
 	return r.GetAsOfRevision() != 0 || r.GetGeneration() != 0
-}
-
-// pendingDocuments counts the visible, committed documents that are not fully indexed yet. It returns nil if
-// there are none.
-func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOnTheWay {
-	// Start with the hidden documents of each stage, and turn them into the visible ones.
-	n := b.kb.Access.CountHiddenPending(access.Policy, access.Reader)
-	for stage, hidden := range n {
-		n[stage] = b.kb.Documents.CountInStage(kb.PendingStage(stage)) - hidden
-	}
-
-	// The state includes uncommitted writes, which a search must not see, so undo their effects.
-	for _, wr := range b.Uncommitted() {
-		for _, e := range wr.Effects {
-			if access.Allows(e.After) {
-				n[e.After.PendingStage()]--
-			}
-			if access.Allows(e.Before) {
-				n[e.Before.PendingStage()]++
-			}
-		}
-	}
-
-	out := &granaryv1.DocumentsOnTheWay{
-		NotFound:     int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]),
-		FoundByWords: int32(n[kb.PendingVectors]),
-	}
-	if out.GetNotFound()+out.GetFoundByWords() == 0 {
-		return nil
-	}
-	return out
 }
 
 // staleFallback races the store's confirmation of ownership against staleAfter. If the store is too slow or

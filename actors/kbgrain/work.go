@@ -39,6 +39,7 @@ type kbWork struct {
 	waiting   backlogReport
 
 	reservation reservation
+	replicator  replicator
 
 	// The grain's own working state.
 	captured       []grain.Effect              // of the decision being enqueued
@@ -111,6 +112,7 @@ func newWork(g *kbGrain) *kbWork {
 		eraser:    &w.eraser,
 	}
 	w.redactor = redactor{part: p, redacted: make(map[int64]bool)}
+	w.replicator = replicator{part: p, index: w.index}
 	w.eraser = eraser{
 		part:      p,
 		host:      g,
@@ -121,6 +123,7 @@ func newWork(g *kbGrain) *kbWork {
 		registrar: &w.registrar,
 		searchLog: &w.searchLog,
 		notifier:  &w.notifier,
+		replicas:  &w.replicator,
 	}
 	w.exports = exports{part: p, collector: &w.collector}
 	w.watchers = watchers{part: p, host: g, progress: &w.progress}
@@ -163,6 +166,7 @@ func (w *kbWork) close() {
 		w.drainGrace.Stop()
 	}
 	w.searchLog.close()
+	w.replicator.close()
 	w.runner.close()
 	w.index.Close()
 	w.tasks.close()

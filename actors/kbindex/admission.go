@@ -24,9 +24,13 @@ func (l *loader) run(ctx context.Context) error {
 		}
 		defer admission.Release()
 	}
+	return l.inQueue(ctx, l.load)
+}
 
+// inQueue reads the loader's chunks with a slot in the node's queue of loads, unless they are few.
+func (l *loader) inQueue(ctx context.Context, read func(context.Context) error) error {
 	if l.chunks <= maxUnqueuedChunks {
-		return l.load(ctx)
+		return read(ctx)
 	}
 
 	turn, err := l.cfg.Queues.Load.Take(ctx, l.id.Tenant)
@@ -35,13 +39,14 @@ func (l *loader) run(ctx context.Context) error {
 	}
 	defer func() { l.cfg.Queues.Usage.Add(l.id.Tenant, l.id.ID, turn.End()) }()
 
-	return l.load(turn)
+	return read(turn)
 }
 
 func (l *loader) owner() search.Owner { return search.Owner{Tenant: l.id.Tenant, ID: l.id.ID} }
 
 func (l *loader) demand() search.Demand {
 	d := search.Demand{Owner: l.owner(), Chunks: l.chunks, IsExtra: !l.useSnapshot}
+	d.IsReplica = l.isReplica != nil && l.isReplica()
 	if !l.externalVectors {
 		d.Dimensions = l.model.EstimateDimensions()
 	}

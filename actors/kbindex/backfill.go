@@ -76,11 +76,9 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	if view.HasLegacyTerms() {
 		return // the renewal starts a new pass
 	}
-	for d := range b.ix.Docs.View().Where(func(d *kb.Document) bool {
-		return retrieval.IsSearchable(d) && HasVectors(d, b.ix.model) && d.Live.Language == embed.English
-	}) {
+	for d := range b.ix.Docs.View().Where(b.ix.isRescorable) {
 		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) ||
-			!b.isCurrent(d) {
+			!b.ix.isCurrent(d) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
@@ -105,7 +103,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 		return err
 	}
 	doc, err := (&loader{cfg: b.m.cfg, model: b.model, scope: b.scope}).readDocument(ctx, d)
-	if !b.isCurrent(d) {
+	if !b.ix.isCurrent(d) {
 		return nil
 	}
 	if err != nil {
@@ -119,7 +117,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 		if err := b.awaitIdleCPU(ctx); err != nil {
 			return err
 		}
-		if !b.isCurrent(d) {
+		if !b.ix.isCurrent(d) {
 			return nil
 		}
 		if vectors[i], err = b.model.Rescorer.Passage(ctx, c.Text); err != nil {
@@ -145,9 +143,9 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 }
 
 // isCurrent reports whether searches still see the content that is being embedded.
-func (b *backfill) isCurrent(d *kb.Document) bool {
-	now := b.ix.Docs.Load(d.ID)
-	return now != nil && keyOf(now, b.ix.model) == keyOf(d, b.ix.model)
+func (ix *index) isCurrent(d *kb.Document) bool {
+	now := ix.Docs.Load(d.ID)
+	return now != nil && keyOf(now, ix.model) == keyOf(d, ix.model)
 }
 
 // awaitIdleCPU waits until neither searches nor ingestion need the node's CPUs.
@@ -166,15 +164,28 @@ func (b *backfill) awaitIdleCPU(ctx context.Context) error {
 // attach adds a document's rescoring vectors to the index.
 func (b *backfill) attach(d *kb.Document, s *search.Segment) {
 	ix := b.ix
-	if b.m.serving != ix || !ix.ready || ix.renewal != nil || !b.isCurrent(d) {
-		return
+	if b.m.serving == ix && ix.ready && ix.renewal == nil && ix.attach(d, s) {
+		b.attached++
+		b.m.noteRescoringVectors()
 	}
-	if !b.m.applyBatch(ix, search.Batch{Revision: ix.engine.View().Revision(), Attach: []*search.Segment{s}}) {
-		return
+}
+
+// attach replaces a document by a segment that also has its rescoring vectors, unless the document has changed. It
+// reports whether it did.
+func (ix *index) attach(d *kb.Document, s *search.Segment) bool {
+	b := search.Batch{Revision: ix.engine.View().Revision(), Attach: []*search.Segment{s}}
+	if !ix.isCurrent(d) || ix.engine.Apply(b) != nil { // the engine fails only if it is closed
+		return false
 	}
+
 	ix.engine.Describe(map[string]search.Description{d.ID: descriptionOf(ix.Docs.Load(d.ID))})
 	ix.invalidateResults()
 	ix.changes++
 	ix.shards.markDirty(d.CreatedSeq)
-	b.attached++
+	return true
+}
+
+// isRescorable reports whether the rescoring model applies to a document.
+func (ix *index) isRescorable(d *kb.Document) bool {
+	return retrieval.IsSearchable(d) && HasVectors(d, ix.model) && d.Live.Language == embed.English
 }

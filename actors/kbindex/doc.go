@@ -11,6 +11,7 @@
 //	overlays  of past revisions and other generations, while they are searched overlay.go
 //
 // A [Preload] is an index that is loaded before this node owns the knowledge base. It then becomes the serving one.
+// Until then, its [Replica] can follow the journal and answer searches.
 //
 // Each load first reserves its memory (admission.go), which may evict the indexes of others (eviction.go).
 //

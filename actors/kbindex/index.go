@@ -70,6 +70,12 @@ func newIndex(model *models.Model, vectors string) *index {
 	}
 }
 
+// selectFor points a search at the index and its caches.
+func (ix *index) selectFor(t *retrieval.Target, c *cache.Cache, id storeapi.Identity) {
+	t.Index, t.Engine = &ix.Index, ix.engine
+	t.Results, t.Texts = ix.resultCache(c, id), ix.textCache(c, id)
+}
+
 // resultCache returns the cache group for search results. It is valid until the index changes.
 func (ix *index) resultCache(c *cache.Cache, id storeapi.Identity) *cache.Group {
 	if ix.results.Dropped() {
@@ -124,6 +130,27 @@ func (ix *index) collectChanges(done []*grain.Write) {
 			}
 		}
 	}
+}
+
+// applyChanges moves the index to a revision, atomically. It returns the changed documents for which it has no segment.
+func (ix *index) applyChanges(revision int64, docs kb.View) (missing []*kb.Document, err error) {
+	b, described := search.Batch{Revision: uint64(revision)}, make(map[string]search.Description)
+	for id, d := range ix.behind {
+		if ix.addChange(&b, id, d) {
+			missing = append(missing, d)
+		}
+		if retrieval.IsSearchable(d) {
+			described[id] = descriptionOf(d)
+		}
+	}
+	ix.behind = make(map[string]*kb.Document)
+
+	ix.renewal.record(b)
+	err = ix.engine.Apply(b)
+	ix.Docs.Store(docs)
+	ix.engine.Describe(described)
+	ix.changes += b.Changes()
+	return missing, err
 }
 
 // addChange adds a document's new state to b. It reports whether the document's rows must be read.

@@ -28,6 +28,7 @@ type loader struct {
 	preload         *Preload            // nil: the index was not preloaded
 	earlier         *loader             // of the preload, while this load continues it
 	onEvict         func(*search.Index) // see [search.Options]
+	isReplica       func() bool         // likewise
 
 	// Inputs that the load updates. If engine is nil, the load creates both.
 	engine *search.Index
@@ -84,24 +85,40 @@ const segmentChunks = 8192
 // counts against the node's memory cap and can spill to disk.
 func (l *loader) addMissing(ctx context.Context, missing iter.Seq[*kb.Document]) error {
 	l.corrupt = make(map[string]segmentKey)
-	var docs []*kb.Document
-	chunks := 0
-	for d := range missing {
-		docs = append(docs, d)
-		l.shards.markDirty(d.CreatedSeq)
-		chunks += d.Live.Chunks
-		if chunks >= segmentChunks {
-			if err := l.addSegment(ctx, docs); err != nil {
-				return err
-			}
-			docs, chunks = nil, 0
-
-			if err := fair.TurnOf(ctx).Yield(ctx); err != nil {
-				return err
-			}
+	for docs := range inBatches(missing, segmentChunks) {
+		for _, d := range docs {
+			l.shards.markDirty(d.CreatedSeq)
+		}
+		if err := l.addSegment(ctx, docs); err != nil {
+			return err
+		}
+		if err := fair.TurnOf(ctx).Yield(ctx); err != nil {
+			return err
 		}
 	}
-	return l.addSegment(ctx, docs)
+	return nil
+}
+
+// inBatches groups searchable documents. Each group but the last has at least the given number of chunks.
+func inBatches(all iter.Seq[*kb.Document], minChunks int) iter.Seq[[]*kb.Document] {
+	return func(yield func([]*kb.Document) bool) {
+		var docs []*kb.Document
+		chunks := 0
+		for d := range all {
+			docs = append(docs, d)
+			if chunks += d.Live.Chunks; chunks < minChunks {
+				continue
+			}
+			if !yield(docs) {
+				return
+			}
+			docs, chunks = nil, 0
+		}
+
+		if len(docs) > 0 {
+			yield(docs)
+		}
+	}
 }
 
 func (l *loader) addSegment(ctx context.Context, missing []*kb.Document) error {

@@ -2,6 +2,7 @@ package kbindex
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -73,6 +74,8 @@ type Manager struct {
 	standby   *generationIndex // nil: a rollback reads the chunk rows
 	overlays  []*overlayIndex  // oldest first
 	snapshots snapshotState
+
+	rescoringVersion atomic.Int64
 }
 
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].

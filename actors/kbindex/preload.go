@@ -5,13 +5,14 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
-// Preload is the index of a knowledge base that this node expects to own soon. It serves no search. The manager that
+// Preload is an index that is loaded without owning its knowledge base. A [Replica] keeps it current. The manager that
 // adopts it first applies what was committed since. It is safe for concurrent use.
 type Preload struct {
 	cancel   context.CancelFunc
@@ -22,31 +23,28 @@ type Preload struct {
 	loader *loader
 	err    error
 
-	mu    sync.Mutex
-	owner *Manager // nil until it is adopted
+	givesWay atomic.Bool // see [Preload.SetGivesWay]
+	evicted  atomic.Bool
+
+	mu       sync.Mutex
+	owner    *Manager // nil until it is adopted
+	followed *index   // what the replica searches; nil once the preload is released
 }
 
 // IsLarge reports whether the index of a knowledge base takes long enough to load that it should be preloaded.
 func (f *Factory) IsLarge(k *kb.KB) bool { return k.Documents.Chunks() >= int64(f.cfg.largeIndex()) }
 
-// Preload starts loading the index of a state that has no uncommitted events. Call [Preload.Close] afterwards.
-func (f *Factory) Preload(id storeapi.Identity, k *kb.KB) *Preload {
+// preload starts loading the index of a state that has no uncommitted events.
+func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool) *Preload {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Preload{cancel: cancel, loaded: make(chan struct{}), released: make(chan struct{})}
-	p.loader = &loader{
-		cfg:             &f.cfg,
-		model:           f.cfg.Models.Of(k),
-		id:              id,
-		scope:           storeapi.Scope{Tenant: id.Tenant, UID: k.UID()},
-		fence:           storeapi.Fence{Identity: id},
-		wanted:          selection{view: k.Documents.View()},
-		chunks:          k.Documents.Chunks(),
-		revision:        uint64(k.Revision()),
-		generation:      generationLabel(k),
-		externalVectors: k.Generations.Serving().Vectors != "",
-		useSnapshot:     true,
-		onEvict:         p.evict,
-	}
+	p.followed = newIndex(f.cfg.Models.Of(k), k.Generations.Serving().Vectors)
+	p.givesWay.Store(givesWay)
+
+	p.loader = f.cfg.unownedLoader(id, k)
+	p.loader.wanted, p.loader.chunks = selection{view: k.Documents.View()}, k.Documents.Chunks()
+	p.loader.useSnapshot = true
+	p.loader.onEvict, p.loader.isReplica = p.evict, p.givesWay.Load
 
 	go func() {
 		defer close(p.loaded)
@@ -56,6 +54,25 @@ func (f *Factory) Preload(id storeapi.Identity, k *kb.KB) *Preload {
 		}
 	}()
 	return p
+}
+
+// unownedLoader returns a loader for the serving index of a state. It has no documents, and no fence to write with.
+func (c *Config) unownedLoader(id storeapi.Identity, k *kb.KB) *loader {
+	return &loader{
+		cfg:             c,
+		model:           c.Models.Of(k),
+		id:              id,
+		scope:           storeapi.Scope{Tenant: id.Tenant, UID: k.UID()},
+		fence:           storeapi.Fence{Identity: id},
+		revision:        uint64(k.Revision()),
+		generation:      generationLabel(k),
+		externalVectors: k.Generations.Serving().Vectors != "",
+	}
+}
+
+// loadsSameIndex reports whether two loaders have the same incarnation, generation and model.
+func (l *loader) loadsSameIndex(other *loader) bool {
+	return l.generation == other.generation && l.shardOwner() == other.shardOwner()
 }
 
 // Wait returns when the index is loaded, or with the error of the load or of ctx.
@@ -70,6 +87,20 @@ func (p *Preload) Wait(ctx context.Context) error {
 
 // Released is closed when the preload has been adopted or discarded.
 func (p *Preload) Released() <-chan struct{} { return p.released }
+
+// WasEvicted reports whether other indexes have claimed its memory.
+func (p *Preload) WasEvicted() bool { return p.evicted.Load() }
+
+// SetGivesWay sets whether the index gives up its memory to any that the node owns. One that is about to be adopted
+// should not.
+func (p *Preload) SetGivesWay(givesWay bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.owner == nil {
+		p.givesWay.Store(givesWay)
+	}
+}
 
 // Discard prevents an adoption and cancels the load. It does nothing after an adoption.
 func (p *Preload) Discard() { p.release(nil) }
@@ -89,7 +120,15 @@ func (p *Preload) release(to *Manager) *Manager {
 	select {
 	case <-p.released:
 	default:
+		// The replica's running searches start again on the owner, because this copy of the documents gets no more changes.
+		p.followed.Dropped.Store(true)
+		p.followed.clearCaches()
+		p.followed = nil
+
 		p.owner = to
+		if to != nil {
+			p.givesWay.Store(false)
+		}
 		close(p.released)
 	}
 
@@ -109,6 +148,7 @@ func (p *Preload) free() {
 
 // evict gives up the preload if other indexes need its memory. After an adoption, the manager decides.
 func (p *Preload) evict(engine *search.Index) {
+	p.evicted.Store(true)
 	if m := p.release(nil); m != nil {
 		m.requestEviction(engine)
 	}
@@ -121,6 +161,7 @@ func (m *Manager) Adopt(p *Preload) {
 		p.Discard()
 	} else if p.release(m) == m {
 		m.preload = p
+		m.snapshots.needsPurge = true // earlier owners may have erased documents that it had
 	}
 }
 
@@ -138,8 +179,7 @@ func (l *loader) continuePreload(ctx context.Context) bool {
 		return false
 	}
 
-	sameIndex := p.loader.generation == l.generation && p.loader.shardOwner() == l.shardOwner()
-	if !sameIndex || p.Wait(ctx) != nil {
+	if !l.loadsSameIndex(p.loader) || p.Wait(ctx) != nil {
 		p.free()
 		return false
 	}

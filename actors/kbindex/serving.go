@@ -41,11 +41,7 @@ func (m *Manager) WhenReady(f func(error)) {
 
 // Select points a search at the serving index, which must be ready. The index names its own model: the
 // state may already show a generation whose promotion is not committed.
-func (m *Manager) Select(t *retrieval.Target) {
-	ix := m.serving
-	t.Index, t.Engine, t.Results = &ix.Index, ix.engine, ix.resultCache(m.cfg.Cache, m.core.ID())
-	t.Texts = ix.textCache(m.cfg.Cache, m.core.ID())
-}
+func (m *Manager) Select(t *retrieval.Target) { m.serving.selectFor(t, m.cfg.Cache, m.core.ID()) }
 
 // Committed returns the serving index if it is ready and has all committed changes, or else nil. It loads nothing.
 func (m *Manager) Committed() (*search.View, *retrieval.Index) {
@@ -156,6 +152,7 @@ func (m *Manager) activate(ix *index, l *loader) {
 	ix.engine.Touch()
 	ix.ready = true
 	grain.NotifyAll(&ix.waiting, nil)
+	m.noteRescoringVectors()
 	m.startRenewal(ix)
 	m.scheduleCheckpoint()
 	m.startBackfill()
@@ -192,33 +189,13 @@ func (m *Manager) updateServing(done []*grain.Write) {
 // catchUp applies the changes that the serving index is behind by, and reports whether it has all of them. Otherwise it
 // starts reading rows. Runs hand over their segments, so the index becomes ready even under steady ingestion.
 func (m *Manager) catchUp(ix *index) (complete bool) {
-	b, described := search.Batch{Revision: uint64(m.core.Committed())}, make(map[string]search.Description)
-	var missing []*kb.Document
-	for id, d := range ix.behind {
-		if ix.addChange(&b, id, d) {
-			missing = append(missing, d)
-		}
-		if retrieval.IsSearchable(d) {
-			described[id] = descriptionOf(d)
-		}
+	missing, err := ix.applyChanges(m.core.Committed(), m.Documents())
+	if err != nil {
+		m.core.Log().Error("failed to update the index", "error", err)
 	}
-	ix.behind = make(map[string]*kb.Document)
-	ix.renewal.record(b)
-	m.applyBatch(ix, b)
-	ix.Docs.Store(m.Documents())
-	ix.engine.Describe(described)
-	ix.changes += b.Changes()
+
 	if len(missing) > 0 {
 		m.startLoad(selection{view: kb.ViewOf(slices.Values(missing)), partial: true})
 	}
 	return len(missing) == 0
-}
-
-// applyBatch applies a batch to an index and reports success. It logs a failure.
-func (m *Manager) applyBatch(ix *index, b search.Batch) bool {
-	err := ix.engine.Apply(b)
-	if err != nil {
-		m.core.Log().Error("failed to update the index", "error", err)
-	}
-	return err == nil
 }

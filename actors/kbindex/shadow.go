@@ -172,6 +172,7 @@ func (m *Manager) promoteShadow(done []*grain.Write) bool {
 		return true
 	}
 	grain.NotifyAll(&next.waiting, nil)
+	m.noteRescoringVectors()
 	m.startBackfill()
 	return true
 }

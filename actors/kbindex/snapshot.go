@@ -144,7 +144,13 @@ func (l *loader) restore(ctx context.Context) error {
 
 // options marks snapshots as authentic, because they are sealed (INV15).
 func (l *loader) options() search.Options {
-	return search.Options{Memory: l.cfg.Memory, Owner: l.owner(), Authentic: true, Evict: l.onEvict}
+	return search.Options{
+		Memory:    l.cfg.Memory,
+		Owner:     l.owner(),
+		Authentic: true,
+		Evict:     l.onEvict,
+		IsReplica: l.isReplica,
+	}
 }
 
 // matches reports whether a snapshot belongs to this incarnation and this generation.

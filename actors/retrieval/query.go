@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/highlight"
@@ -216,6 +217,10 @@ func (q *Query) retrieve(
 			return res, nil, err
 		}
 
+		if err = q.refreshIfSlow(ctx); err != nil {
+			return res, nil, err
+		}
+
 		// Loading the texts checks each hit against the committed documents again (INV8).
 		if hits, replaced, err = q.highlightHits(ctx, res); err != nil {
 			return res, nil, err
@@ -234,6 +239,19 @@ func (q *Query) retrieve(
 	}
 	q.recordStep("search", time.Since(start), res.Plan.Why)
 	return res, hits, nil
+}
+
+// slowSearch is the time after which a replica asks the owner again before it checks the hits. It hears of each commit
+// anyway, unless it was cut off or frozen while the search waited, for instance for a reranker.
+const slowSearch = 500 * time.Millisecond
+
+func (q *Query) refreshIfSlow(ctx context.Context) error {
+	if q.target.Refresh == nil || time.Since(q.target.Began) < slowSearch {
+		return nil
+	}
+
+	defer fair.Pause(ctx).Resume()
+	return q.target.Refresh(ctx)
 }
 
 // detectLanguage sets the query's language, unless the request names it. Keyword search does not

@@ -1,6 +1,7 @@
 package retrieval
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -9,7 +10,6 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
@@ -86,14 +86,24 @@ type Target struct {
 	StateHash      string // identifies the state across nodes; empty while commits are pending
 	Stale          bool   // ownership could not be verified, and the request allows that
 
+	// IsReplicated makes scores independent of when each node has merged its segments, see [search.View.WithoutDeleted].
+	IsReplicated bool
+	// Refresh waits until the index has all that is committed by now. It is nil on the owner, where that always holds.
+	Refresh func(context.Context) error
+
 	Pending *granaryv1.DocumentsOnTheWay // documents that are not fully indexed yet
 	Interim Interim                      // documents with interim vectors
 	Notice  string                       // shown unless the search is by keywords only
 
-	Results *cache.Group        // cached results of this state; nil: none
-	Texts   *TextCache          // of Index; nil: none
-	Log     *searchlog.Recorder // nil: the search is left out of analytics
+	Results *cache.Group // cached results of this state; nil: none
+	Texts   *TextCache   // of Index; nil: none
+	Log     SearchLog    // nil: the search is left out of analytics
 	Began   time.Time
+}
+
+// SearchLog records searches for the analytics of a knowledge base. It is safe for concurrent use.
+type SearchLog interface {
+	Searched(query string, took time.Duration, answered bool)
 }
 
 // NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call

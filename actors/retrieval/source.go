@@ -18,6 +18,7 @@ type source struct {
 	docs        func(id string) *kb.Document // looks up a committed document by ID
 	isDropped   func() bool                  // reports whether the index was unloaded
 
+	isReplicated               bool
 	access                     Access
 	restricted, restrictedFrom *search.View  // the last result of [source.view], and the view that it masks
 	ruleChanges                *atomic.Int64 // see [source.rulesChanged]
@@ -25,12 +26,20 @@ type source struct {
 }
 
 func newSource(t *Target) source {
-	return source{access: t.Access, ruleChanges: &t.Index.RuleChanges, ruleChangesAtStart: t.Index.RuleChanges.Load()}
+	return source{
+		isReplicated:       t.IsReplicated,
+		access:             t.Access,
+		ruleChanges:        &t.Index.RuleChanges,
+		ruleChangesAtStart: t.Index.RuleChanges.Load(),
+	}
 }
 
 // view returns the newest view of the index, as the caller may see it. It is the only way to the index.
 func (s *source) view() *search.View {
 	v := s.wholeView()
+	if !s.access.Restricted && s.isReplicated {
+		return v.WithoutDeleted()
+	}
 	if !s.access.Restricted {
 		return v
 	}

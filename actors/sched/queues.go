@@ -30,6 +30,8 @@ type Queues struct {
 
 	Presence *fair.Presence
 	Usage    Usage
+	// SearchUsage is the part of Usage that replicas could share.
+	SearchUsage Usage
 }
 
 // NewQueues returns the queues of a node.

@@ -67,6 +67,7 @@ type State struct {
 	Forecast  Forecast
 	Unsettled string // why a scale-in is blocked; "" if it is not
 	Limited   Limited
+	Searches  []SearchLoad
 }
 
 // Decision is how many instances a group should have.
@@ -94,6 +95,7 @@ func Decide(s State) Decision {
 		s.forecast(&d)
 	}
 	s.Limited.explain(&d, s.Group.limits().queue)
+	s.suggestReplicas(&d)
 
 	least, most := s.bounds()
 	// Instances above the maximum stay until they are not needed: bounds never force a scale-in.

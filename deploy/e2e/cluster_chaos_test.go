@@ -134,11 +134,12 @@ func (ch *chaos) round(number, faults int) {
 	}
 }
 
-// workers creates the round's knowledge bases, with the same names in all tenants, and their clients.
+// workers creates the round's knowledge bases, with the same names in all tenants, and their clients. They have
+// none, one or two replicas.
 func (ch *chaos) workers(ctx context.Context, l *load) (bases []*sharedKBState, workers []*worker) {
-	for _, tn := range ch.tenants {
+	for i, tn := range ch.tenants {
 		for k := range testsize.Of(2, 1) {
-			s := &sharedKBState{base: kbRef{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}}
+			s := &sharedKBState{base: kbRef{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}, replicas: int32(i % 3)}
 			for n := range chaosClients {
 				w := &worker{
 					load:   l,
@@ -189,7 +190,7 @@ func (ch *chaos) create(ctx context.Context, w *worker) {
 	defer cancel()
 	res := &granaryv1.CreateKnowledgeBaseResponse{}
 	t := w.until(ctx, "KnowledgeBaseService/CreateKnowledgeBase", "create-"+w.shared.base.tenant+"-"+w.shared.base.kb,
-		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.shared.base.kb, Config: smallChunks}, res)
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.shared.base.kb, Config: smallChunks, ReplicaCount: w.shared.replicas}, res)
 	if t.verdict() != verdictOK {
 		ch.t.Fatalf("create %s: %v %s", w.shared.base, t.err, t.answer)
 	}

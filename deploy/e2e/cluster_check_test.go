@@ -185,6 +185,9 @@ func (f *findings) checkSearches(b kbRef, ops []*op, j *journal, began time.Time
 			continue
 		}
 		f.searches++
+		if o.revision < o.least {
+			f.wrongf("%s: a search shows revision %d, though %d had been seen before it began", o.id, o.revision, o.least)
+		}
 		latest := j.at(began.Add(time.Duration(o.end)))
 		var there, stays bool
 		for _, s := range spans[byWord[o.word]] {

@@ -26,7 +26,7 @@ const (
 	actGet    action = "get"    // read a document
 	actRead   action = "read"   // read description and revision
 	actList   action = "list"   // read all documents
-	actSearch action = "search" // search for one word with a minimum revision
+	actSearch action = "search" // search for one word
 )
 
 func (a action) writes() bool {
@@ -56,7 +56,7 @@ type op struct {
 	action action
 	doc    string
 	expect int64 // swap: the configuration version that was read
-	least  int64 // search: min_revision
+	least  int64 // search: the latest revision that a client had seen before it
 	word   string
 
 	call, end int64 // nanoseconds since the history began

@@ -27,8 +27,9 @@ const (
 // sharedKBState is the knowledge that a knowledge base's clients share. What one has seen, all must see
 // from then on.
 type sharedKBState struct {
-	base  kbRef
-	begin kbState // the initial state
+	replicas int32
+	base     kbRef
+	begin    kbState // the initial state
 
 	mu       sync.Mutex
 	revision int64
@@ -288,7 +289,6 @@ func (w *worker) request(o *op) (method string, req, res proto.Message) {
 		return "SearchService/Search", &granaryv1.SearchRequest{
 			KnowledgeBase: kb,
 			Query:         o.word,
-			MinRevision:   o.least,
 			Language:      "en",
 			Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
 		}, &granaryv1.SearchResponse{}

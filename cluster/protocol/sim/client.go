@@ -57,13 +57,13 @@ func (c *client) call() {
 	if c.tries > 1 {
 		w.stats.Retries++
 	}
-	w.after(patience, nil, func() { c.answered(round, reply{replyUnknown}) })
+	w.after(patience, nil, func() { c.answered(round, reply{code: replyUnknown}) })
 	gate := w.anyNode()
 	if gate == nil {
 		return
 	}
 	w.after(w.exp(w.cfg.delay), gate, func() {
-		w.route(gate, c.op, func(r reply) {
+		w.routeOverReplicas(gate, c.op, func(r reply) {
 			w.after(w.exp(w.cfg.delay), nil, func() { c.answered(round, r) })
 		})
 	})
@@ -101,7 +101,7 @@ func (w *world) anyNode() *node {
 func (w *world) route(gate *node, o *op, answer func(reply)) {
 	owner := w.owner(gate, o.k)
 	if owner == nil {
-		answer(reply{replyMoved})
+		answer(reply{code: replyMoved})
 		return
 	}
 	version := gate.view().Version

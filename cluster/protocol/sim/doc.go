@@ -9,11 +9,12 @@
 // Faults: kill and restart; process pauses (SIGSTOP, suspend); links that drop, duplicate or delay messages, or fail in
 // one direction; a store that is unavailable or slow for one node or all, and may execute a statement long after its
 // caller timed out; clock drift. Normal operations are mixed in: join, drain, relocate, passivate. After the last fault
-// everything heals, and each knowledge base must serve again. [Bench.RunRewind] adds a failover to a lagging standby.
+// everything heals, and each knowledge base must serve again. [Bench.RunRewind] adds a failover to a lagging standby,
+// and [Bench.RunReplicated] adds replicas.
 //
 // Authority and invariants: the checker (check.go) keeps its own record of what
 // was acquired, committed and answered, and never asks the protocol. It checks
-// INV1–INV12 and INV14 of ARCHITECTURE.md (INV13 is not a matter of this protocol):
+// INV1–INV12, INV14 and INV18 of ARCHITECTURE.md (INV13 is not a matter of this protocol):
 //
 //	INV1  a commit comes from the last activation that was acquired
 //	INV2  epochs rise by one
@@ -29,6 +30,7 @@
 //	INV11 a version of the view has one content; the view keeps its own rules
 //	INV12 a grain's state is the fold of the events up to its revision
 //	INV14 each KB serves a write and a leased read within 10 s after the last fault
+//	INV18 a read on a replica sees all that had been seen before it began
 //
 // [Rules] disables single rules, to show that the checker would notice.
 //

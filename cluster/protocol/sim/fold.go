@@ -86,6 +86,7 @@ type try struct {
 // reply is what a grain answers.
 type reply struct {
 	code replyCode
+	head int64 // that a read has seen
 }
 
 type replyCode uint8

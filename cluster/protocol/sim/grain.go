@@ -63,7 +63,7 @@ func (g *grain) handle(t *try) {
 		if g.n.w.rules.ReleaseAndServe && g.owned && t.op.kind == readValue {
 			g.n.w.check.read(g, t.op, t.op.floor, true)
 		}
-		t.reply(reply{replyMoved})
+		t.reply(reply{code: replyMoved})
 		return
 	}
 	if g.phase != active {
@@ -212,7 +212,7 @@ func (g *grain) load(head int64) {
 		case res != answered || err != nil:
 			g.retry(retryTake)
 		default:
-			g.st = state{}
+			g.st, entries = g.adoptReplica(entries)
 			for _, e := range entries {
 				g.st = g.st.apply(e)
 			}
@@ -250,7 +250,7 @@ func (g *grain) settleDoubt(known bool) {
 	for _, t := range doubt {
 		switch seq, ok := g.find(t.op); {
 		case !known:
-			t.reply(reply{replyUnknown})
+			t.reply(reply{code: replyUnknown})
 		case ok:
 			g.n.w.stats.DoubtsApplied++
 			g.ack(t, seq)
@@ -279,7 +279,7 @@ func (g *grain) abandon() {
 
 func (g *grain) fail(t *try) {
 	g.n.w.check.failed(t)
-	t.reply(reply{replyFailed})
+	t.reply(reply{code: replyFailed})
 }
 
 // passivate releases an idle grain.

@@ -193,7 +193,7 @@ func (g *grain) search(t *try) {
 				}
 			}
 			w.check.read(g, t.op, floor, false)
-			t.reply(reply{replyOK})
+			t.reply(reply{code: replyOK})
 		}
 		if g.mayRead() == protocol.ReadLeased {
 			show()

@@ -32,6 +32,7 @@ type node struct {
 	m        protocol.Node
 	place    *protocol.Placement
 	grains   [maxKeys]grain
+	replicas [maxKeys]*replica // nil: none
 	tenures  *protocol.Tenures
 	follows  int64 // version the tenures were told
 	reported int   // grains pending, -1 if the machine waits for the number
@@ -90,6 +91,7 @@ func (n *node) bootAs(id string) {
 	n.reported = 0
 	n.receipt = 0
 	n.follows = 0
+	n.replicas = [maxKeys]*replica{}
 	n.alive = [slots]bool{}
 	n.alive[n.slot] = true
 	for k := range n.grains {
@@ -127,6 +129,9 @@ func (n *node) tick() {
 		n.gossip()
 	}
 	n.step(protocol.Tick{})
+	if n.up && w.hasReplicas {
+		n.sendHeartbeats()
+	}
 	if n.up && n.ticks%scanEvery == 0 && w.store.anyWake() {
 		n.scanWakeups()
 	}

@@ -26,4 +26,10 @@ type Rules struct {
 	LoadUnfenced       bool // idempotency records are read without checking the fence
 	IgnoreRewind       bool // nodes keep their memory when the store goes back in time
 	CollectBeforeIndex bool // the points of the live attempt are collected before the next is committed
+
+	SkipReadIndex      bool // a replica answers from what the heartbeats have announced
+	JoinReadIndex      bool // a read uses a ReadIndex that was sent before it arrived
+	SkipCatchUp        bool // a replica asks for the revision, but does not wait for it
+	ServeUnannounced   bool // a replica shows whatever the store has, even before the owner knows of it
+	AdoptWithoutReplay bool // a new owner takes a replica's state as it is
 }

@@ -29,7 +29,7 @@ func (g *grain) write(t *try) {
 
 func (g *grain) ack(t *try, seq int64) {
 	g.n.w.check.acked(g.k, t.op, seq)
-	t.reply(reply{replyOK})
+	t.reply(reply{code: replyOK})
 }
 
 // flush commits what is decided unless a commit is in flight.
@@ -144,7 +144,7 @@ func (g *grain) doubted() {
 	w := g.n.w
 	if w.rules.ForgetDoubt {
 		for _, t := range g.inflight {
-			t.reply(reply{replyUnknown})
+			t.reply(reply{code: replyUnknown})
 		}
 		g.inflight, g.busy = nil, false
 		return
@@ -188,13 +188,13 @@ func (g *grain) read(t *try) {
 	if g.mayRead() == protocol.ReadLeased {
 		w.stats.LeasedReads++
 		w.check.read(g, t.op, floor, true)
-		t.reply(reply{replyOK})
+		t.reply(reply{code: replyOK, head: g.head})
 		return
 	}
 	g.verified(t, func() {
 		w.stats.VerifiedReads++
 		w.check.read(g, t.op, floor, false)
-		t.reply(reply{replyOK})
+		t.reply(reply{code: replyOK, head: g.head})
 	})
 }
 

@@ -42,7 +42,8 @@ type Result struct {
 	At        time.Duration
 	Stats     Stats
 
-	LostViews, LostEvents int // by a rewind
+	LostViews, LostEvents   int // by a rewind
+	ReplicaReads, Adoptions int
 }
 
 // Stats counts what schedules exercised.
@@ -93,6 +94,9 @@ type world struct {
 	trace func(string)
 
 	movesGrains bool // load balancing also moves single grains
+
+	hasReplicas             bool
+	replicaReads, adoptions int
 
 	now   time.Duration
 	queue queue
@@ -152,6 +156,9 @@ func (w *world) play(seed uint64) Result {
 		Stats:      w.stats,
 		LostViews:  w.lostViews,
 		LostEvents: w.lostEvents,
+
+		ReplicaReads: w.replicaReads,
+		Adoptions:    w.adoptions,
 	}
 }
 

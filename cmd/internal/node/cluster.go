@@ -32,6 +32,13 @@ func (n *Node) kinds() []cluster.Kind {
 			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} },
 			Reply:   func() proto.Message { return &nodev1.KnowledgeBaseReply{} },
 		},
+		{
+			Name:      grain.KindReplica,
+			New:       n.grains.New,
+			IsReplica: true,
+			Request:   func() proto.Message { return &nodev1.KnowledgeBaseCall{} },
+			Reply:     func() proto.Message { return &nodev1.KnowledgeBaseReply{} },
+		},
 	}
 }
 

@@ -56,6 +56,8 @@ type ClusterConfig struct {
 	// RollbackWindow is how long the previous release can still start after all nodes were upgraded. New
 	// features are enabled when it ends. Default 24h.
 	RollbackWindow time.Duration `yaml:"rollback_window"`
+	// MaxReplicas is how many replicas a knowledge base may have. 0 allows none. Default 2.
+	MaxReplicas *int `yaml:"max_replicas"`
 }
 
 // maxStoreConnections is more than a PostgreSQL server can use from one node.
@@ -72,6 +74,7 @@ func (c *Completed) hasRole(role string) bool {
 }
 
 func (c *Completed) defaultCluster() {
+	c.Cluster.MaxReplicas = cmp.Or(c.Cluster.MaxReplicas, new(2))
 	if !c.isCluster() {
 		setDefault(&c.Node, "local")
 		return
@@ -109,6 +112,9 @@ func (c *Completed) timing() protocol.Timing {
 
 func (c *Completed) checkCluster() error {
 	k := &c.Cluster
+	if *k.MaxReplicas < 0 {
+		return configErrorf("cluster.max_replicas: %d must not be negative", *k.MaxReplicas)
+	}
 	if !c.isCluster() {
 		if c.StoreConnections != 0 {
 			return configErrorf("store_connections requires a PostgreSQL database; set --store")

@@ -160,10 +160,10 @@ func (n *Node) listen(ctx context.Context) error {
 }
 
 // gatewayAsker returns the gateway's route to the grains. In a cluster, it embeds queries before it forwards
-// them.
+// them to an owner or a replica.
 func (n *Node) gatewayAsker() rpc.Grains {
 	if n.cfg.isCluster() {
-		return n.grains.EmbeddingQueries(n.asker)
+		return n.grains.EmbeddingQueries(n.grains.UsingReplicas(n.asker))
 	}
 	return n.asker
 }

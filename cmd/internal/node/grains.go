@@ -108,8 +108,10 @@ func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err e
 			Gone:     owner.Gone,
 			Format:   n.format.Version,
 			Diverged: n.database.Diverged(),
+			Replicas: bridge.ReplicaNetwork{Bridge: n.asker},
 		}
 	}
+	config.MaxReplicas = *n.cfg.Cluster.MaxReplicas
 	return config, nil
 }
 

@@ -15,6 +15,7 @@ const (
 	ReasonDocumentState         = "DOCUMENT_STATE"
 	ReasonGenerationState       = "GENERATION_STATE"
 	ReasonDocumentLimit         = "DOCUMENT_LIMIT"
+	ReasonReplicaLimit          = "REPLICA_LIMIT"
 	ReasonStorageLimit          = "STORAGE_LIMIT"
 	ReasonBucketUnavailable     = "BUCKET_UNAVAILABLE"
 	ReasonBucketNotConfigured   = "BUCKET_NOT_CONFIGURED"
