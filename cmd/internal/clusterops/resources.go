@@ -16,18 +16,20 @@ const maxLargestReported = 20
 
 // describeResources reports what this node's knowledge bases use.
 func (s *Service) describeResources() *v1.NodeResources {
-	memory := s.cfg.Grains.Stats().Indexes
+	stats := s.cfg.Grains.Stats()
+	memory := stats.Indexes
 	out := &v1.NodeResources{
 		IndexLimitBytes: memory.Limit,
 		IndexBytes:      memory.Held,
 		RecentReloads:   memory.RecentReloads,
 		Thrashing:       memory.IsThrashing(),
+		ReplicaSets:     selectReplicaSets(stats.Replicas.Sets),
 	}
 
 	var all []*v1.KnowledgeBaseResources
 	for base, u := range s.cfg.Grains.Usage() {
 		place, _ := s.cfg.Cluster.Placement(cluster.Identity{Kind: grain.KindKB, Tenant: base.Tenant, ID: base.ID})
-		if !place.Local { // it has just moved away
+		if !place.Local { // a replica, or one that has just moved away
 			u.Memory.WorkingSet = 0
 		}
 
@@ -36,6 +38,7 @@ func (s *Service) describeResources() *v1.NodeResources {
 			Tenant:          rpc.TenantsPrefix + base.Tenant,
 			KnowledgeBase:   rpc.KnowledgeBasesPrefix + base.ID,
 			CpuCores:        u.Cores,
+			SearchCpuCores:  u.SearchCores,
 			IndexBytes:      u.Memory.Held,
 			WorkingSetBytes: u.Memory.WorkingSet,
 			RecentReloads:   u.Memory.RecentReloads,

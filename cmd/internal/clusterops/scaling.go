@@ -27,6 +27,7 @@ type survey struct {
 	workers     []*nodev1.NodeDescription
 	offloadable int // the part of the processing queue that workers could take
 	limited     scaling.Limited
+	searches    []scaling.SearchLoad
 }
 
 // survey collects the load of all nodes.
@@ -77,6 +78,7 @@ func (s *Service) survey(ctx context.Context) survey {
 	processing.Queue += out.offloadable
 	out.groups[scaling.Processing] = processing
 
+	out.searches = searchLoads(hosts)
 	search := sumReadings(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
 	if s.cfg.UsesQdrant {
 		search = scaling.Reading{Latency: search.Latency} // Qdrant's load is unknown
@@ -155,6 +157,7 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 			}
 			if g == scaling.Processing {
 				state.Limited = seen.limited
+				state.Searches = seen.searches
 				if scalesWorkers {
 					state.Now.Queue -= seen.offloadable
 				}

@@ -36,7 +36,8 @@ func newTopCmd(a *cmdutil.App) *cobra.Command {
 		Long: `Shows the index memory of each node, and the 20 largest knowledge bases. It works on a single server
 too. CORES is an average over the last 15 to 30 seconds. WORKING SET is the memory that the indexes
 which were used in the last minute need, including evicted ones. RELOADS counts how often in that
-minute an index was loaded again or refused for lack of memory.`,
+minute an index was loaded again or refused for lack of memory. Replicas, if there are any, follow with
+their state and their lag.`,
 		Example: `  granary cluster top
   granary cluster top --sort memory
   granary cluster top --json | jq '.nodes[].resources'`,
@@ -56,6 +57,7 @@ minute an index was loaded again or refused for lack of memory.`,
 		return out.Show(res, err, func() {
 			printNodeResources(out, res.GetNodes())
 			printLargest(out, res.GetNodes(), size)
+			printReplicas(out, res.GetNodes())
 		})
 	})
 	return cmd
@@ -108,6 +110,26 @@ func printLargest(o *output.Printer, nodes []*granaryv1.MappedNode, size func(ho
 		))
 	}
 	o.Section([]string{"KNOWLEDGE BASE", "NODE", "CORES", "INDEX", "WORKING SET", "RELOADS"}, rows)
+}
+
+func printReplicas(o *output.Printer, nodes []*granaryv1.MappedNode) {
+	var rows [][]output.Cell
+	for _, owner := range nodes {
+		for _, set := range owner.GetResources().GetReplicaSets() {
+			for _, r := range set.GetReplicas() {
+				rows = append(rows, output.Cells(
+					subjectText(set.GetTenant(), set.GetKnowledgeBase()),
+					resource.NodeID(owner.GetNode().GetName()),
+					resource.NodeID(r.GetNode()),
+					output.ReplicaState(r),
+					output.Dash(output.ReplicaLag(r)),
+					fmt.Sprint(r.GetSearchCount()),
+					o.Size(r.GetIndexBytes()),
+				))
+			}
+		}
+	}
+	o.Section([]string{"KNOWLEDGE BASE", "OWNER", "REPLICA", "STATE", "LAG", "SEARCHES", "INDEX"}, rows)
 }
 
 // subjectText formats a tenant, or one of its knowledge bases as TENANT/NAME.

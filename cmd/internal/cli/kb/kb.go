@@ -55,6 +55,7 @@ changes to those defaults.`,
 	displayName := cmd.Flags().String("display-name", "", "human-readable name")
 	description := cmd.Flags().String("description", "", "description of the content")
 	workspace := cmd.Flags().String("workspace", "", "workspace of the knowledge base (default \"default\")")
+	replicas := cmd.Flags().Int32("replicas", 0, replicasUsage)
 	set, keep, lifecycle := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, "creation"), addLifecycleFlags(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		retention, err := keep.retention()
@@ -74,6 +75,7 @@ changes to those defaults.`,
 			Labels:          lifecycleFields.GetLabels(),
 			ExpireAfterIdle: lifecycleFields.GetExpireAfterIdle(),
 			KeepVersions:    lifecycleFields.GetKeepVersions(),
+			ReplicaCount:    *replicas,
 			RequestId:       cmdutil.RequestID(),
 		}
 		if len(set.Paths) > 0 {
@@ -186,6 +188,7 @@ indexed again. With --prepare, the command waits for that first, so that they ke
 	displayName := cmd.Flags().String("display-name", "", "human-readable name")
 	description := cmd.Flags().String("description", "", "description of the content")
 	workspace := cmd.Flags().String("workspace", "", "move to this workspace (requires the admin role in both)")
+	replicas := cmd.Flags().Int32("replicas", 0, replicasUsage)
 	unset := cmd.Flags().StringSlice("unset", nil, "reset this `field` (repeatable)")
 	prepare := cmd.Flags().Bool("prepare", false, "with --hidden-fields: hide once the records are indexed again")
 	set, keep, lifecycle := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, ""), addLifecycleFlags(cmd)
@@ -203,6 +206,9 @@ indexed again. With --prepare, the command waits for that first, so that they ke
 		}
 		if cmd.Flags().Changed("workspace") {
 			target.Workspace, mask.Paths = resource.WorkspaceID(*workspace), append(mask.Paths, "workspace")
+		}
+		if cmd.Flags().Changed("replicas") {
+			target.ReplicaCount, mask.Paths = *replicas, append(mask.Paths, "replica_count")
 		}
 		kept, err := keep.update(cmd, target)
 		if err != nil {
@@ -254,6 +260,7 @@ func unsetPaths(names, set []string) ([]string, error) {
 		"label":         "labels",
 		"unused":        "expire_after_idle",
 		"keep-versions": "keep_versions",
+		"replicas":      "replica_count",
 	}
 	for _, f := range cmdutil.SettingFlags() {
 		known[f.Flag] = "config." + f.Path
@@ -328,6 +335,7 @@ func printKnowledgeBase(o *output.Printer, k *granaryv1.KnowledgeBase) {
 		{"records", recordsText(k.GetRecords())},
 		{"retention", retentionText(k.GetRetention())},
 		{"version history", historyText(o, k)},
+		{"replicas", replicasText(k)},
 		{"labels", labelsText(k.GetLabels())},
 		{"expires if unused", output.Time(k.GetExpireTime())},
 		{"revision", fmt.Sprint(k.GetRevision())},

@@ -47,6 +47,11 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
     await expect(card(`n${index + 1}`)).toContainText("serving this page");
   }
   await expect(page.getByRole("button", { name: "Drain" })).toHaveCount(3);
+  await cluster.caller("dev-token").call("KnowledgeBaseService/UpdateKnowledgeBase", {
+    knowledgeBase: { name: "handbook", replicaCount: 1 },
+    updateMask: "replicaCount",
+  });
+  await expect(rows(page, "Replicas")).toContainText(/dev\/handbook.*servingnone/i);
   await checkAppearance(page, "cluster-map");
   await page.getByRole("link", { name: "Scaling" }).click();
   await expect(card("Processing")).toContainText("Serving3");

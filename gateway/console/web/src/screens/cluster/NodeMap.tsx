@@ -10,6 +10,7 @@ import { MoveDialogs } from "./MoveDialogs";
 import { type ClusterMap, isMoving, liveNodes, nodesOf, subjectOf } from "./map";
 import { NodeCard } from "./NodeCard";
 import { PlacementLookup } from "./PlacementLookup";
+import { Replicas } from "./Replicas";
 import "./cluster.css";
 
 const colours = ["teal", "blue", "violet", "orange", "green", "yellow"];
@@ -58,6 +59,7 @@ export function NodeMap({ map }: { map: ClusterMap }): ReactNode {
           )}
         </div>
       </Section>
+      <Replicas map={map} />
       <PlacementLookup view={map.view} />
       {map.view && <Relocated view={map.view} />}
       {map.view && <MoveDialogs map={map} />}
