@@ -77,6 +77,15 @@ large() {
 	"$bench" large -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -chunks "$chunks"
 }
 
+# replicas needs that folder too, and control groups.
+replicas() {
+	if [ -z "${GRANARY_BENCH_DOCS:-}" ]; then
+		echo "bench: replicas are left out; set GRANARY_BENCH_DOCS to a folder of Markdown files" >&2
+		return
+	fi
+	"$bench" replicas -granary "$granary" -docs "$GRANARY_BENCH_DOCS"
+}
+
 # workers needs control groups, and a folder of PDF files of up to 4 MiB in GRANARY_BENCH_PDFS.
 workers() {
 	if [ -z "${GRANARY_BENCH_PDFS:-}" ]; then
@@ -163,6 +172,7 @@ part p15 documents
 part p18 "$bench" bulk -granary "$granary"
 part p18 "$bench" bulk -granary "$granary" -store postgres -parts changes
 part p20 "$bench" neighbors -granary "$granary" -lasts "$p20_lasts"
+part p14 replicas
 part p21 workers
 part p23 large
 part memory "$bench" memory -granary "$granary"

@@ -88,6 +88,14 @@ func (c *cpuCap) limit(share float64) error {
 		os.WriteFile(filepath.Join(c.dir, c.limitFile()), []byte(strconv.FormatInt(quota, 10)), 0))
 }
 
+// limitAll puts each server into its cgroup, and sets their share.
+func limitAll(caps []*cpuCap, servers []*server, share float64) (err error) {
+	for i, c := range caps[:min(len(caps), len(servers))] {
+		err = errors.Join(err, c.hold(servers[i].process.PID()), c.limit(share))
+	}
+	return err
+}
+
 func (c *cpuCap) remove() error { return os.Remove(c.dir) }
 
 // cpuOfProcess returns the CPU time that a process has used, without its children. It reads the process's

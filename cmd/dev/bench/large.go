@@ -58,14 +58,19 @@ func (b *largeBench) run(ctx context.Context, e *env) error {
 		return err
 	}
 
-	for _, step := range []documentsStep{
+	return runSteps(ctx, b.steps, []documentsStep{
 		{"import", b.ingest},
 		{"start", b.restart},
 		{"search", b.searchAsAdmin},
 		{"users", b.searchAsUsers},
 		{"erase", b.erase},
-	} {
-		if !slices.Contains(b.steps, step.name) {
+	})
+}
+
+// runSteps runs those steps that were chosen.
+func runSteps(ctx context.Context, chosen []string, steps []documentsStep) error {
+	for _, step := range steps {
+		if !slices.Contains(chosen, step.name) {
 			continue
 		}
 		if err := step.run(ctx); err != nil {

@@ -127,12 +127,7 @@ func (b *scaleBench) busyShare(ctx context.Context, duration time.Duration) (flo
 }
 
 // limit sets the share of each process.
-func (b *scaleBench) limit(share float64) (err error) {
-	for i, c := range b.caps[:min(len(b.caps), len(b.fleet.members))] {
-		err = errors.Join(err, c.hold(b.fleet.members[i].process.PID()), c.limit(share))
-	}
-	return err
-}
+func (b *scaleBench) limit(share float64) error { return limitAll(b.caps, b.fleet.members, share) }
 
 // work sends requests sequentially, each to a random node.
 func (b *scaleBench) work(ctx context.Context, number int, done, failed *atomic.Int64) {
