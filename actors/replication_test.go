@@ -274,6 +274,35 @@ func TestTheNextOwnerAdoptsTheReplica_A11_E5(t *testing.T) {
 	}
 }
 
+func TestThePreviousOwnerKeepsItsIndexAndAnswersWhileTheNextLoads_A11(t *testing.T) {
+	t.Parallel()
+	withReplica(t, func(c *actors.Config) { c.LargeIndex = 2 }, func(t *testing.T, a, b *peer) {
+		// Like a node that has just joined, b has no replica.
+		a.faults.on("AskReplica", refuseAll)
+		b.host.kill()
+		goOn := b.faults.stall("LoadIndex")
+		reads := a.faults.count("LoadIndex") + a.faults.count("Chunks")
+
+		a.tc.place(identity("two"), "n2")
+		time.Sleep(time.Second)
+		c := b.kb("two")
+		c.setTeam("alpha", "red")
+		c.wantWord("alpha", "alpha@1")
+		c.wantTeam("red", 1)
+		if n := a.faults.count("LoadIndex") + a.faults.count("Chunks") - reads; n > 0 {
+			t.Errorf("the previous owner made %d reads for its replica", n)
+		}
+
+		// The same index is adopted again.
+		goOn()
+		c.do(c.remove("beta"))
+		a.tc.place(identity("two"), "n1")
+		time.Sleep(time.Second)
+		a.kb("two").wantWord("beta")
+		a.kb("two").wantTeam("red", 1)
+	})
+}
+
 func TestAReplicaFollowsAReindexAndANewIncarnation_A11(t *testing.T) {
 	t.Parallel()
 	withReplica(t, nil, func(t *testing.T, a, b *peer) {

@@ -65,7 +65,8 @@ type Config struct {
 	Paused        func() bool           // reports whether scheduled syncs are on hold
 	OnInitialLoad func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 
-	counts counts
+	counts    counts
+	handovers sync.Map // storeapi.Identity → *kbindex.Handover, while its replica is being started
 }
 
 // counts are the counters of a node's knowledge bases.

@@ -302,6 +302,7 @@ func (g *kbGrain) leaveWhenDrained() {
 	default:
 		w.index.SaveForDrain(func() {
 			if g.Drained() {
+				w.replicator.becomeReplica()
 				g.Leave()
 			}
 		})

@@ -65,7 +65,7 @@ func startMirror(r *replica, revision int64) *mirror {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.follower = m.rules.Follow()
 
-	go m.load(r.isWanted(), r.isPreloading())
+	go m.load(r.isWanted(), r.isPreloading(), r.cfg.takeHandover(r.id))
 	return m
 }
 
@@ -88,7 +88,7 @@ func (m *mirror) post(f func()) {
 }
 
 // load reads the state and the index. It keeps the index until that is adopted or evicted, or the mirror is closed.
-func (m *mirror) load(isWanted, isPreload bool) {
+func (m *mirror) load(isWanted, isPreload bool, previous *kbindex.Handover) {
 	r := m.replica
 
 	var index *kbindex.Replica
@@ -98,10 +98,11 @@ func (m *mirror) load(isWanted, isPreload bool) {
 			return nil
 		}
 		m.rules.kb = state.KB
-		index = r.cfg.Indexes.NewReplica(r.id, state.KB, !isPreload)
+		index = r.cfg.Indexes.NewReplica(r.id, state.KB, !isPreload, previous)
 		return followedState{state, index.Preload}
 	})
 	if index == nil {
+		previous.Close()
 		m.post(func() { r.fail(cmp.Or(err, kbindex.ErrOtherIndex)) })
 		return
 	}

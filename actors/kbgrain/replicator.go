@@ -2,6 +2,7 @@ package kbgrain
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"granary.dev/granary/actors/grain"
@@ -10,6 +11,7 @@ import (
 	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -81,6 +83,32 @@ func (r *replicator) dismiss() {
 		r.set.Dismiss()
 		r.set = nil
 	}
+}
+
+// becomeReplica keeps the index after a hand-off, if this node is to have a replica. That is the rule when a node joins or
+// returns, and the replica can then answer while the new owner is still loading.
+func (r *replicator) becomeReplica() {
+	cfg, id, committed := r.cfg, r.ID(), r.committedPosition()
+	if r.set == nil || !slices.Contains(cfg.Replication.Network.Successors(id, r.replicaCount()), cfg.Node) {
+		return
+	}
+	index := r.index.HandOver()
+	if index == nil {
+		return
+	}
+
+	cfg.handovers.Store(id, index)
+	go func() {
+		cfg.Replication.StartHere(id, committed)
+		cfg.takeHandover(id).Close()
+	}()
+}
+
+// takeHandover returns the index that this node has kept as the previous owner, or nil.
+func (c *Config) takeHandover(id storeapi.Identity) *kbindex.Handover {
+	found, _ := c.handovers.LoadAndDelete(id)
+	index, _ := found.(*kbindex.Handover)
+	return index
 }
 
 // close leaves the replicas to the next owner.

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -20,6 +21,8 @@ const (
 	// revisionMargin is how long before its deadline a search stops waiting for min_revision, so that the
 	// caller receives the reason.
 	revisionMargin = 100 * time.Millisecond
+	// replicaPoll is how often a search that waits for the index is offered to the replicas.
+	replicaPoll = 100 * time.Millisecond
 )
 
 // searchCall is a search on its way through the mailbox.
@@ -52,6 +55,7 @@ const (
 	stepAwaitMinRevision
 	stepResolveConfig
 	stepLogSharedQuery
+	stepTryReplicas
 	stepAwaitIndex
 	stepSelectIndex
 	stepSelectOverlay
@@ -78,6 +82,7 @@ func (s *searchCall) advance() {
 		stepAwaitMinRevision: (*searchCall).awaitMinRevision,
 		stepResolveConfig:    (*searchCall).resolveConfig,
 		stepLogSharedQuery:   (*searchCall).logSharedQuery,
+		stepTryReplicas:      (*searchCall).tryReplicas,
 		stepAwaitIndex:       (*searchCall).awaitIndex,
 		stepSelectIndex:      (*searchCall).selectIndex,
 		stepSelectOverlay:    (*searchCall).selectOverlay,
@@ -251,6 +256,34 @@ func (s *searchCall) logSharedQuery() bool {
 		&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &granaryv1.SearchResponse{}}},
 		nil,
 	)
+	return false
+}
+
+// tryReplicas lets a replica answer while this node is loading a large index.
+func (s *searchCall) tryReplicas() bool {
+	g, w := s.g, s.g.work
+	if s.stale || !w.index.Loading() || !g.cfg.Indexes.IsLarge(g.kb) || !replication.MayServe(s.msg) {
+		return true
+	}
+	nodes, _ := w.replicator.nodes()
+	if len(nodes) == 0 {
+		return true
+	}
+
+	var reply *nodev1.KnowledgeBaseReply
+	w.lookups.run(s.call, func(ctx context.Context) (err error) {
+		if reply, err = g.cfg.Replication.AskAny(s.call.Context(), nodes, g.ID(), s.msg); reply != nil || err != nil {
+			return err
+		}
+		return grain.Sleep(ctx, replicaPoll)
+	}, func(err error) {
+		if reply != nil {
+			s.call.Reply(reply, nil)
+			return
+		}
+		s.next = stepCheckExists
+		s.resume(err)
+	})
 	return false
 }
 

@@ -321,7 +321,7 @@ func (g *kbGrain) checkWorkspace(c grain.Call, workspace string, next func()) {
 	})
 }
 
-// lookups tracks the writes that wait for a background lookup, so that a drain can fail them immediately.
+// lookups tracks the calls that wait for a background lookup, so that a drain can fail them immediately.
 type lookups struct {
 	tasks   *tasks
 	waiting map[*lookup]struct{}

@@ -113,6 +113,9 @@ func (m *Manager) sendOptional(f func()) {
 // Loaded reports whether the serving index is in memory or being loaded.
 func (m *Manager) Loaded() bool { return m.serving != nil }
 
+// Loading reports whether the first load of the serving index is in progress.
+func (m *Manager) Loading() bool { return m.serving != nil && m.serving.engine == nil }
+
 // Idle reports whether no load, renewal, eviction or snapshot is in progress.
 func (m *Manager) Idle() bool {
 	ix := m.serving

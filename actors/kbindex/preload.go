@@ -35,7 +35,7 @@ type Preload struct {
 func (f *Factory) IsLarge(k *kb.KB) bool { return k.Documents.Chunks() >= int64(f.cfg.largeIndex()) }
 
 // preload starts loading the index of a state that has no uncommitted events.
-func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool) *Preload {
+func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover) *Preload {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Preload{cancel: cancel, loaded: make(chan struct{}), released: make(chan struct{})}
 	p.followed = newIndex(f.cfg.Models.Of(k), k.Generations.Serving().Vectors)
@@ -44,6 +44,9 @@ func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool) *Preloa
 	p.loader = f.cfg.unownedLoader(id, k)
 	p.loader.wanted, p.loader.chunks = selection{view: k.Documents.View()}, k.Documents.Chunks()
 	p.loader.useSnapshot = true
+	if from != nil {
+		p.loader.preload = &from.index
+	}
 	p.loader.onEvict, p.loader.isReplica = p.evict, p.givesWay.Load
 
 	go func() {
@@ -189,14 +192,15 @@ func (l *loader) continuePreload(ctx context.Context) bool {
 	l.shards = p.loader.shards
 	l.changes = p.loader.changes
 
-	// The index refers to p for as long as it lives, and must not keep the earlier state in memory.
-	l.earlier = p.loader
-	p.loader = nil
+	l.engine.Transfer(l.onEvict, l.isReplica)
+	l.earlier, l.preload = p.loader, nil
 	return true
 }
 
 // compareSince is [loader.compare] for the index of an earlier load. It visits only what may have changed since.
 func (l *loader) compareSince(earlier *loader) (missing iter.Seq[*kb.Document], unwanted []string) {
+	l.earlier = nil // a replica keeps its loader, which must not keep the earlier state in memory
+
 	view := l.wanted.view
 	suspects := make(map[string]*kb.Document)
 	for d := range view.RemovedSince(earlier.wanted.view) {

@@ -35,10 +35,10 @@ type Replica struct {
 }
 
 // NewReplica starts loading the index of a state that has no uncommitted events. Call [Preload.Close] afterwards. See
-// [Preload.SetGivesWay] for givesWay.
-func (f *Factory) NewReplica(id storeapi.Identity, k *kb.KB, givesWay bool) *Replica {
+// [Preload.SetGivesWay] for givesWay. If from is not nil, the load takes it over.
+func (f *Factory) NewReplica(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover) *Replica {
 	return &Replica{
-		Preload:  f.preload(id, k, givesWay),
+		Preload:  f.preload(id, k, givesWay, from),
 		origin:   *f.cfg.unownedLoader(id, k),
 		segments: make(map[segmentKey]*search.Segment),
 	}

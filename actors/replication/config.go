@@ -79,6 +79,15 @@ func (c *Config) Preload(ctx context.Context, id storeapi.Identity) error {
 	return err
 }
 
+// StartHere starts this node's replica of a knowledge base, without waiting for its owner to do that.
+func (c *Config) StartHere(id storeapi.Identity, committed *nodev1.JournalPosition) {
+	ctx, cancel := context.WithTimeout(context.Background(), heartbeatTimeout)
+	defer cancel()
+
+	// It fails only if the node is stopping.
+	_, _ = c.control(ctx, c.Node, id, heartbeatControl(&nodev1.ReplicaHeartbeat{Committed: committed}))
+}
+
 func (c *Config) control(
 	ctx context.Context,
 	node string,

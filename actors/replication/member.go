@@ -82,6 +82,10 @@ func (m *member) send(ctx context.Context, control *nodev1.ReplicaControl) (*nod
 	return m.set.cfg.control(ctx, m.node, m.set.id, control)
 }
 
+func heartbeatControl(h *nodev1.ReplicaHeartbeat) *nodev1.ReplicaControl {
+	return &nodev1.ReplicaControl{Command: &nodev1.ReplicaControl_Heartbeat{Heartbeat: h}}
+}
+
 func stopControl() *nodev1.ReplicaControl {
 	return &nodev1.ReplicaControl{Command: &nodev1.ReplicaControl_Stop{Stop: true}}
 }
@@ -94,9 +98,7 @@ func (m *member) nextControl() *nodev1.ReplicaControl {
 	if !m.isWanted() {
 		return stopControl()
 	}
-	return &nodev1.ReplicaControl{Command: &nodev1.ReplicaControl_Heartbeat{
-		Heartbeat: &nodev1.ReplicaHeartbeat{Committed: s.committed, RescoringVersion: s.rescoringVersion()},
-	}}
+	return heartbeatControl(&nodev1.ReplicaHeartbeat{Committed: s.committed, RescoringVersion: s.rescoringVersion()})
 }
 
 // record takes the outcome of a call, and reports whether the member has left the set.

@@ -91,6 +91,21 @@ func (r *router) Ask(ctx context.Context, kind, tenant, kb string, m proto.Messa
 	return out, err
 }
 
+// AskAny offers a search to the replicas on some nodes. If none takes it, both results are nil.
+func (c *Config) AskAny(
+	ctx context.Context,
+	nodes []string,
+	id storeapi.Identity,
+	m *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
+	for _, i := range rand.Perm(len(nodes)) {
+		if reply, err := c.Network.AskReplica(ctx, nodes[i], id, m); err == nil || wouldFailAnywhere(err) {
+			return reply, err
+		}
+	}
+	return nil, ctx.Err()
+}
+
 // wouldFailAnywhere reports whether an error is due to the request or the tenant's quota. Repeating such a search
 // would charge it twice.
 func wouldFailAnywhere(err error) bool {

@@ -43,6 +43,7 @@ type Index struct {
 	stop      context.CancelFunc
 	merges    sync.WaitGroup
 	options   Options
+	holder    atomic.Pointer[holder]
 	usage     *indexUsage  // account in options.Memory
 	idleState atomic.Int32 // how recently documents changed, see [Index.tick]
 
@@ -57,12 +58,26 @@ func New(opt Options) *Index {
 func newIndex(v *View, opt Options) *Index {
 	v.layOut()
 	x := &Index{options: opt}
+	x.Transfer(opt.Evict, opt.IsReplica)
+	x.options.Evict, x.options.IsReplica = nil, nil // they would keep the first holder in memory
+
 	x.ctx, x.stop = context.WithCancel(context.Background())
 	x.view.Store(v)
 	if opt.Memory != nil {
 		opt.Memory.register(x)
 	}
 	return x
+}
+
+// holder is whoever uses an index, and closes it.
+type holder struct {
+	evict     func(*Index)
+	isReplica func() bool
+}
+
+// Transfer gives an evictable index to another holder. It replaces [Options.Evict] and [Options.IsReplica].
+func (x *Index) Transfer(evict func(*Index), isReplica func() bool) {
+	x.holder.Store(&holder{evict, isReplica})
 }
 
 // View returns the current state.

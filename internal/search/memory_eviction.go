@@ -131,7 +131,7 @@ func (m *Memory) fits(bytes int64) bool {
 		return true
 	}
 	for _, r := range m.residents() {
-		if r.idle >= coldAfter && r.options.Evict != nil && r.sinceEvictRequest() >= evictionRetry {
+		if r.idle >= coldAfter && r.holder.Load().evict != nil && r.sinceEvictRequest() >= evictionRetry {
 			bytes -= r.usage.held.Load()
 		}
 	}
@@ -199,9 +199,9 @@ func (m *Memory) evictCold(oldestFirst []resident, except *Index) (pending int64
 		if r.idle < coldAfter || m.excess() <= pending {
 			break
 		}
-		if r.Index != except && r.options.Evict != nil && r.sinceEvictRequest() >= evictionRetry {
+		if r.Index != except && r.holder.Load().evict != nil && r.sinceEvictRequest() >= evictionRetry {
 			r.usage.evictRequested.Store(time.Now().UnixNano())
-			r.options.Evict(r.Index)
+			r.holder.Load().evict(r.Index)
 		}
 		if r.sinceEvictRequest() < evictionTimeout {
 			pending += r.usage.held.Load()

@@ -47,7 +47,7 @@ func (m *Memory) newLedger(more ...*Admission) *ledger {
 
 	canSpill := !m.disk.FailedRecently()
 	for _, r := range m.residents() {
-		if r.options.isReplica() {
+		if r.isReplica() {
 			continue
 		}
 
@@ -58,7 +58,7 @@ func (m *Memory) newLedger(more ...*Admission) *ledger {
 			a.charge = a.held
 		}
 
-		if r.options.Evict != nil && (a.newest.Index == nil || r.idle < a.newest.idle) {
+		if r.holder.Load().evict != nil && (a.newest.Index == nil || r.idle < a.newest.idle) {
 			a.newest = r
 		}
 	}
@@ -173,7 +173,7 @@ func (m *Memory) evict(victims []*ownerAccount, grace time.Duration, isUrgent bo
 			r.usage.evictRequested.Store(time.Now().UnixNano())
 		}
 		if isDue || isLeaving { // a request is repeated, because the owner may have been busy for a moment
-			r.options.Evict(r.Index)
+			r.holder.Load().evict(r.Index)
 		}
 	}
 }

@@ -8,7 +8,10 @@ import (
 // Replicas use only the memory that the node's own indexes leave. They are in no ledger, so no load waits for them, and
 // their evictions are not thrashing.
 
-func (o *Options) isReplica() bool { return o.IsReplica != nil && o.IsReplica() }
+func (x *Index) isReplica() bool {
+	h := x.holder.Load()
+	return h.isReplica != nil && h.isReplica()
+}
 
 // admitReplica admits the load of a replica if it fits without any eviction.
 func (m *Memory) admitReplica(a *Admission) (*Admission, error) {
@@ -26,7 +29,7 @@ func (m *Memory) admitReplica(a *Admission) (*Admission, error) {
 // reclaimReplicas spills the vectors of replicas, and then evicts as many of them as needed. It reports whether there are
 // any, because other indexes are left alone until the last has closed.
 func (m *Memory) reclaimReplicas(ctx context.Context, oldestFirst []resident) bool {
-	replicas := slices.DeleteFunc(slices.Clone(oldestFirst), func(r resident) bool { return !r.options.isReplica() })
+	replicas := slices.DeleteFunc(slices.Clone(oldestFirst), func(r resident) bool { return !r.isReplica() })
 	for _, scanned := range []bool{false, true} {
 		for _, r := range replicas {
 			m.spill(ctx, r.Index, scanned, 0)
@@ -37,7 +40,7 @@ func (m *Memory) reclaimReplicas(ctx context.Context, oldestFirst []resident) bo
 	for _, r := range replicas {
 		if excess > 0 {
 			excess -= r.usage.held.Load()
-			r.options.Evict(r.Index)
+			r.holder.Load().evict(r.Index)
 		}
 	}
 	return len(replicas) > 0
