@@ -105,7 +105,11 @@ func offerToKeepModel(
 	}
 
 	current := inState(k, granaryv1.GenerationState_GENERATION_STATE_SERVING).GetModel()
-	question := fmt.Sprintf("This also switches the embedding model to %s. Keep %s instead?", k.GetReindexModel(), current)
+	question := fmt.Sprintf(
+		"This also switches the embedding model to %s. Keep %s instead?",
+		k.GetReindexModel(),
+		current,
+	)
 	req.Rechunk, err = a.Prompt(ctx, question)
 	return err
 }
