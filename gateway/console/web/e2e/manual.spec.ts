@@ -17,6 +17,40 @@ test("the README's first search works in the console @manual @long", async ({ pa
   await saveForManual(page, "console");
 });
 
+test("the README's picture shows a cited answer from the runbooks @manual @long", async ({ page, open }) => {
+  // The scripted LLM only quotes sentences, and only those that the search has put into its prompt.
+  const sentences = [
+    "Lower `memory.indexes`, or unload small, idle knowledge bases sooner with `memory.trim_after` and `memory.passivate_after`.",
+    "Give the server more memory, or run fewer parsers (`parse.workers`).",
+    "Move the largest tenant with `granary cluster relocate TENANT --to NODE`, or add a node.",
+  ];
+  const model = new Model();
+  model.answer = (prompt) => sentences.filter((s) => prompt.includes(s)).map((s) => `- ${cite(prompt, s)}\n`);
+
+  await withStubService(
+    model.serve,
+    async (server) => {
+      await server.cli("kb", "create", "runbooks", "--display-name", "Runbooks");
+      await server.cli("doc", "add", "runbooks", join(root, "docs/runbooks"), "--wait");
+
+      const size = { width: 1440, height: 674 };
+      await page.setViewportSize(size);
+      await open("/home", { tenant: server.caller("dev") });
+      await page.getByLabel("Question", { exact: true }).fill("The server uses too much memory. What can I do?");
+      await button(page, "Ask").click();
+      await expect(button(page, "Regenerate")).toBeVisible();
+
+      const citations = page.getByRole("log").getByRole("button", { name: /^Citation 1:/ });
+      await expect(citations).toHaveCount(sentences.length);
+      await citations.first().click();
+      await expect(page.getByText("If the server uses too much memory")).toBeInViewport();
+      await page.mouse.move(0, 0);
+      await saveForManual(page, "answer", size);
+    },
+    (url) => ({ answers: { provider: "openai", url: `${url}/v1`, model: "test" } }),
+  );
+});
+
 /** Returns the sample site that the website tutorial writes, by path. */
 function readTutorialSite(): Map<string, string> {
   const tutorial = readFileSync(join(root, "docs/tutorials/website.md"), "utf8");
