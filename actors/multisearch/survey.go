@@ -108,13 +108,12 @@ func (r *run) correctTypos() bool {
 	r.request.Query, r.request.Retrieval.TypoTolerance = r.corrections.FixSlips(r.typed), new(false)
 	for _, m := range r.active() {
 		for _, c := range r.corrections {
-			if c.Kind != search.CorrectionOfSlip {
-				m.part.Corrections = append(m.part.Corrections, &nodev1.AddedCorrection{
-					Original:  c.Original,
-					Corrected: c.Corrected,
-					Rare:      c.Kind == search.CorrectionOfRare,
-				})
-			}
+			m.part.Corrections = append(m.part.Corrections, &nodev1.AddedCorrection{
+				Original:  c.Original,
+				Corrected: c.Corrected,
+				Rare:      c.Kind == search.CorrectionOfRare,
+				Slip:      c.Kind == search.CorrectionOfSlip,
+			})
 		}
 	}
 	return len(r.corrections) > 0

@@ -35,5 +35,18 @@ func (q *Query) completeQuery(ctx context.Context) error {
 	return nil
 }
 
+// proposeCompletion adds the correction of a misspelled unfinished word to the spellings that a coordinator gets.
+func (q *Query) proposeCompletion(ctx context.Context, spellings search.Spellings) error {
+	if !q.request.GetAsYouType() {
+		return nil
+	}
+
+	found, err := q.source.view().CompleteMisspelled(ctx, q.indexQuery(nil, nil), spellings, nil)
+	for _, c := range found {
+		spellings.Unknown[c.Original] = c.Corrected
+	}
+	return err
+}
+
 // completedQuery returns the query, with its last word completed if a model needs that.
 func (q *Query) completedQuery() string { return cmp.Or(q.reading.completed, q.request.GetQuery()) }

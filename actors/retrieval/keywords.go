@@ -18,6 +18,8 @@ func (q *Query) checkSpelling(ctx context.Context) (spellings search.Spellings, 
 		kind := search.CorrectionOfUnknown
 		if c.GetRare() {
 			kind = search.CorrectionOfRare
+		} else if c.GetSlip() {
+			kind = search.CorrectionOfSlip
 		}
 		q.reading.corrections = append(q.reading.corrections, search.Correction{
 			Original:  c.GetOriginal(),
@@ -42,6 +44,9 @@ func (q *Query) correctTypos(ctx context.Context) error {
 	found := search.Correct(q.request.GetQuery(), spellings)
 	if q.completes() {
 		found, err = q.source.view().CompleteMisspelled(ctx, q.indexQuery(nil, nil), spellings, found)
+	}
+	if q.completes() && err == nil {
+		found, err = q.source.view().CorrectByTitles(ctx, q.indexQuery(nil, nil), found)
 	}
 	if len(found) > 0 {
 		q.reading.corrections = found

@@ -64,6 +64,10 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := q.proposeCompletion(ctx, spellings); err != nil {
+		return nil, err
+	}
+
 	out := &nodev1.SearchSurvey{
 		UnknownWords:      spellings.Unknown,
 		RareWords:         spellings.Rare,

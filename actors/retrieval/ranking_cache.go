@@ -38,6 +38,7 @@ type ranking struct {
 
 	PhraseCheckTruncated bool `json:"phrase_check_truncated,omitempty"`
 
+	Prefixes    []string            `json:",omitempty"`
 	Expansions  map[string][]string `json:"expansions,omitempty"`
 	Corrections search.Corrections  `json:"corrections,omitempty"`
 }

@@ -91,6 +91,7 @@ func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking
 		Hits:          r.Hits,
 		Weights:       r.Weights,
 		Expansions:    r.Expansions,
+		Prefixes:      r.Prefixes,
 		LowConfidence: r.Doubtful,
 		Revision:      r.Revision,
 		Plan:          search.Plan{NoPhrase: r.NoPhrase, PhraseCheckTruncated: r.PhraseCheckTruncated},
@@ -136,11 +137,12 @@ func (q *Query) cacheResult(
 		Doubtful:    res.LowConfidence,
 		NoPhrase:    res.Plan.NoPhrase,
 		Expansions:  res.Expansions,
+		Prefixes:    res.Prefixes,
 		Corrections: q.reading.corrections,
 
 		PhraseCheckTruncated: res.Plan.PhraseCheckTruncated,
 	}}
-	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 64*len(q.reading.corrections)
+	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 32*len(res.Prefixes) + 64*len(q.reading.corrections)
 	for _, terms := range res.Expansions {
 		size += 32 * len(terms)
 	}

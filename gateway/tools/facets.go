@@ -23,7 +23,7 @@ const (
 type facetsIn struct {
 	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id; optional if there is only one"`
 	Field         string `json:"field,omitempty" jsonschema:"one field, such as metadata.team, to list up to 100 of its values"`
-	Prefix        string `json:"prefix,omitempty" jsonschema:"list only values that start with this text"`
+	Prefix        string `json:"prefix,omitempty" jsonschema:"list only values with a word that starts with this text"`
 	Filter        string `json:"filter,omitempty" jsonschema:"count only the documents that match this filter expression"`
 }
 

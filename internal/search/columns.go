@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -119,16 +118,11 @@ func (s *segView) matchingChunks(f *filter.Filter) bitmap {
 
 // evaluate returns the chunks that match a filter. It tests each chunk only if a condition refers to pages.
 func (s *Segment) evaluate(f *filter.Filter) bitmap {
-	out, starts := newBitmap(s.Chunks()), s.docStart
 	if !f.RefersToPages() {
-		for i, word := range (&segView{seg: s}).selectDocuments(f) {
-			for ; word != 0; word &= word - 1 {
-				doc := 64*i + bits.TrailingZeros64(word)
-				out.setRange(starts[doc], starts[doc+1])
-			}
-		}
-		return out
+		return s.chunksOfDocuments((&segView{seg: s}).selectDocuments(f))
 	}
+
+	out, starts := newBitmap(s.Chunks()), s.docStart
 	var d filter.Document
 	for doc := range uint32(len(s.docs)) {
 		s.readFields(doc, &d)

@@ -13,26 +13,52 @@ import (
 // Query expansion lets a word match more than its own forms: its synonyms, inflections that no
 // stemmer covers, its other spellings, and compounds that contain it. A word and its
 // alternatives score as one term, so a rare alternative does not outweigh the word.
+//
+// Whether a document matches must not depend on how frequent a word is in other documents. Only a plain search may
+// skip an expensive alternative, and only if the word itself has enough matches, see [expander.hasEnoughMatches].
 
 // The weights of alternatives, relative to the word as it was typed.
 const (
 	joinedShare     = 1 // two words of the query as one
 	inflectionShare = 0.9
 	splitShare      = 0.9
+	closeWordShare  = 0.9 // relative to the likeliest correction
 	prefixShare     = 0.8
 	synonymShare    = 0.8
 	compoundShare   = 0.6
+	completionShare = 0.6 // another form of a word that is being typed
+	fieldNameShare  = 0.6
 )
 
 // alternative matches the chunks that contain all its words. Each word is a set of index terms.
 type alternative struct {
-	words []forms
-	share float32
+	words    []forms
+	prefixes []string // if there are any, a further word must start with one of them
+	share    float32
 	// phrase, if set, must occur in the chunk's text. [expander.verifyPhrases] replaces it with chunks.
 	phrase string
 	chunks [][]occurrence // by segment; nil: look up words
 
 	isEnglishPlural bool // or singular: it has one word, see [Segment.matchWithoutEnglishStems]
+}
+
+// matchIn returns the chunks of a segment that have the words of the alternative, in any order.
+func (a *alternative) matchIn(s *Segment, except bitmap) []occurrence {
+	if a.isEnglishPlural {
+		return s.matchWithoutEnglishStems(a.words[0], except)
+	}
+	if len(a.words) == 0 {
+		return s.matchPrefixes(a.prefixes, except)
+	}
+
+	found := s.match(a.words, except)
+	if len(a.prefixes) == 0 || len(found) == 0 {
+		return found
+	}
+	lists := s.listsOfPrefixes(a.prefixes)
+	return slices.DeleteFunc(found, func(o occurrence) bool {
+		return !slices.ContainsFunc(lists, func(l wordList) bool { return l.frequency(o.chunk) > 0 })
+	})
 }
 
 // expansion is the result of query expansion. Later stages do not modify it.
@@ -41,9 +67,10 @@ type expansion struct {
 	languages []string             // in which they were analysed
 	terms     []wordTerm           // the words with their alternatives, and then the words that are derived from them
 
-	indexTerms map[string][]string  // see [Result.Expansions]
-	halves     map[string][2]string // of the words that are compounds of two others
-	unverified bool                 // there were too many texts to read for an alternative of several words
+	indexTerms map[string][]string      // see [Result.Expansions]
+	prefixes   []string                 // see [Result.Prefixes]
+	halves     map[string][][2]wordTerm // of the words that are compounds of two others; only for counting
+	unverified bool                     // there were too many texts to read for an alternative of several words
 }
 
 // expander is the stage that turns the text of a query into an [expansion].
@@ -51,7 +78,8 @@ type expander struct {
 	*scope
 	expansion
 
-	verified       map[string]verifiedPhrase // by the phrase of an alternative
+	verified       map[phraseKey]verifiedPhrase
+	textsRead      int // to verify them
 	cachedStemmers []analysis.Stemmer
 }
 
@@ -85,19 +113,16 @@ func (e *expander) expand(ctx context.Context, words []analysis.QueryTerm) ([]wo
 		}
 
 		alternatives := append(joinedAlternatives(joined, t.Word), e.alternativesOf(t, synonyms[t.Word])...)
-		alternatives, err := e.verifyPhrases(ctx, alternatives)
+		alternatives, err := e.verifyPhrases(ctx, t, append(alternatives, e.closeWords(t)...))
 		if err != nil {
 			return nil, err
 		}
 		e.addAlternatives(t, alternatives)
-		if t.df == 0 && e.isFieldName(t.Word) {
-			t.Whole = true // "price" in a question is no sign that the records are about something else
+		if e.query.exhaustive {
+			put(&e.halves, t.Word, e.allHalves(t))
 		}
 
 		word, parts := t.Word, e.splitCompound(t)
-		if len(parts) == 2 {
-			put(&e.halves, word, [2]string{parts[0].Word, parts[1].Word})
-		}
 		for _, part := range e.lookUp(parts) {
 			if !hasWord(terms, part.Word) {
 				terms = append(terms, part)
@@ -105,7 +130,27 @@ func (e *expander) expand(ctx context.Context, words []analysis.QueryTerm) ([]wo
 			}
 		}
 	}
+
+	e.addFieldNames(terms[:len(words)])
 	return e.addJoinedTerms(ctx, terms, joined)
+}
+
+// hasEnoughMatches reports whether a word has more matches than a plain search has hits, so that weaker ones
+// would hardly be returned.
+func (e *expander) hasEnoughMatches(t *wordTerm) bool {
+	missing := cmp.Or(e.query.TopN, DefaultTopN)
+	if e.query.exhaustive || t.df < missing {
+		return false
+	}
+
+	for _, l := range t.lists {
+		for p := readPostings(l.list); missing > 0 && p.next(); {
+			if e.isAllowed(l.seg, uint32(p.chunk)) {
+				missing--
+			}
+		}
+	}
+	return missing == 0
 }
 
 func hasWord(terms []wordTerm, word string) bool {
@@ -114,10 +159,15 @@ func hasWord(terms []wordTerm, word string) bool {
 
 // alternativesOf returns the alternatives of a word, by descending share.
 func (e *expander) alternativesOf(t *wordTerm, synonyms []alternative) (out []alternative) {
-	if e.isFragment(t) {
+	if e.isFrequentFragment(t) {
 		return synonyms
 	}
+	return slices.Concat(e.inflectionsOf(t), e.splitAlternatives(t), e.codeAlternatives(t), synonyms,
+		e.syllableAlternatives(t), e.compoundAlternatives(t), e.lastKeyAlternatives(t))
+}
 
+// inflectionsOf returns the forms and spellings of a word that its stems do not cover.
+func (e *expander) inflectionsOf(t *wordTerm) (out []alternative) {
 	inflections := formsOf(e.hindiInflections(t.Word)...)
 	if variant := e.acronymVariant(&t.QueryTerm); variant != "" {
 		inflections = e.ownTerms(inflections, variant, t.Stem, func(string) bool { return true })
@@ -131,12 +181,7 @@ func (e *expander) alternativesOf(t *wordTerm, synonyms []alternative) (out []al
 	if len(inflections) > 0 {
 		out = append(out, alternative{words: []forms{inflections}, share: inflectionShare})
 	}
-	out = append(out, e.pluralAlternatives(t)...)
-	out = append(append(out, e.splitAlternatives(t)...), synonyms...)
-	if compounds := e.compoundTerms(t); len(compounds) > 0 {
-		out = append(out, alternative{words: []forms{compounds}, share: compoundShare})
-	}
-	return out
+	return append(out, e.pluralAlternatives(t)...)
 }
 
 // stemmers returns the stemmers of the index's and the query's languages.
@@ -192,11 +237,15 @@ func (e *expander) addAlternatives(t *wordTerm, alternatives []alternative) {
 
 		lists := make([]wordList, len(e.view.segs))
 		e.spread(len(lists), func(seg int) { lists[seg] = t.listOf(a, key, seg, &e.view.segs[seg]) })
+		before := t.df
 		for seg, l := range lists {
 			if count := e.countMerged(seg, &l); count > 0 {
 				l.seg, l.share, l.isDisjoint = seg, a.share, true
 				t.lists, t.df = append(t.lists, l), t.df+count
 			}
+		}
+		if t.df > before {
+			e.prefixes = append(e.prefixes, a.prefixes...)
 		}
 	}
 	t.recount(e.view)
@@ -235,13 +284,10 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 	}
 
 	var found []occurrence
-	switch {
-	case a.chunks != nil:
+	if a.chunks != nil {
 		found = slices.Clone(a.chunks[seg])
-	case a.isEnglishPlural:
-		found = s.seg.matchWithoutEnglishStems(a.words[0], hidden)
-	default:
-		found = s.seg.match(a.words, hidden)
+	} else {
+		found = a.matchIn(s.seg, hidden)
 	}
 
 	long := len(found) >= minCachedPostings
@@ -275,12 +321,15 @@ func (e *expander) mergeKey(t *wordTerm, alternatives []alternative) string {
 
 	add(t.Forms)
 	for _, a := range alternatives {
-		if a.phrase != "" {
+		if a.phrase != "" || a.chunks != nil {
 			return ""
 		}
 		key = append(key, 0xfd)
 		for _, word := range a.words {
 			add(word)
+		}
+		for _, prefix := range a.prefixes {
+			key = append(append(key, 0xfc), prefix...)
 		}
 	}
 	return string(key)
@@ -296,7 +345,7 @@ func (t *wordTerm) hasForm(f analysis.Form) bool {
 // withoutOwnForms drops the terms that the word matches anyway. A plural often has the stem of its singular.
 func (t *wordTerm) withoutOwnForms(alternatives []alternative) (out []alternative) {
 	for _, a := range alternatives {
-		if len(a.words) == 1 {
+		if len(a.words) == 1 && a.prefixes == nil {
 			a.words = []forms{slices.DeleteFunc(slices.Clone(a.words[0]), t.hasForm)}
 		}
 		if len(a.words) != 1 || len(a.words[0]) > 0 {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -21,7 +20,7 @@ const (
 	minOtherLetters    = 3    // of the rest of its compound
 	minLonePartLetters = 5    // of a part whose neighbour is unknown
 	maxLinkLetters     = 2    // between two parts: Arbeit-s-zeit
-	maxCompounds       = 256  // per word and segment
+	maxCompounds       = 256  // per word and segment, unless the matches are counted
 	frequentWordShare  = 0.25 // of all chunks: a more frequent word is probably a function word
 	frequentWordChunks = 20
 )
@@ -210,18 +209,26 @@ func withoutEnding(word string) string {
 	return word
 }
 
+// compoundAlternatives lets a word match the compounds that contain it.
+func (e *expander) compoundAlternatives(t *wordTerm) []alternative {
+	if terms := e.compoundTerms(t); len(terms) > 0 {
+		return []alternative{{words: []forms{terms}, share: compoundShare}}
+	}
+	return nil
+}
+
 // compoundTerms returns the index terms of the compounds with a query word. Stemming many takes longer than the
 // search, so a view keeps them for the searches that see all of it.
 func (e *expander) compoundTerms(t *wordTerm) (terms forms) {
 	const minCached, maxBytes = 8, 1 << 24
 	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(e.view.population())
-	if !t.Stem || t.Derived != 0 || frequent || utf8.RuneCountInString(t.Word) < minPartLetters {
+	if !t.Stem || t.Derived != 0 || utf8.RuneCountInString(t.Word) < minPartLetters || frequent && e.hasEnoughMatches(t) {
 		return nil
 	}
 
 	whole := !e.view.restricted && e.query.Filter == nil && e.query.Exclude == nil && e.count == e.chunks &&
 		len(e.view.languagesFor(e.query.Language)) == len(e.view.languages)
-	key := t.Word + strconv.FormatBool(e.assumesEnglish())
+	key := t.Word + string(rune(flagIf(e.assumesEnglish(), 1)|flagIf(t.Unfinished, 2)|flagIf(e.query.exhaustive, 4)))
 	if known, ok := e.view.compounds.get(key); ok && whole {
 		return slices.Clone(known)
 	}
@@ -254,14 +261,15 @@ func (e *expander) compoundsWith(t *wordTerm) []string {
 	found := e.wordsOfSegments(func(seg int) (found []string) {
 		s := e.view.segs[seg].seg
 		terms := s.compounds().candidates(base)
-		for j := 0; j < len(terms) && len(found) < maxCompounds; j++ {
+		for j := 0; j < len(terms) && (len(found) < maxCompounds || e.query.exhaustive); j++ {
 			if j > 0 && terms[j] == terms[j-1] {
 				continue
 			}
 
 			compound := string(s.terms.term(int(terms[j]))[1:])
-			if hasPart(analysis.StripAccents(compound), word, base) &&
-				e.mayBeCompounded(seg, s.terms.list(int(terms[j]))) {
+			bare := analysis.StripAccents(compound)
+			isPart := hasPart(bare, word, base) || t.Unfinished && startsLaterPart(bare, word)
+			if isPart && e.mayBeCompounded(seg, s.terms.list(int(terms[j]))) {
 				found = append(found, compound)
 			}
 		}
@@ -294,6 +302,12 @@ func hasPart(compound, word, base string) bool {
 	}
 }
 
+// startsLaterPart reports whether a part of a compound other than the first may start with a prefix.
+func startsLaterPart(compound, prefix string) bool {
+	at := strings.LastIndex(compound, prefix)
+	return at > 0 && canBePart(compound[:at])
+}
+
 // canBePart reports whether the rest of a compound could be a word.
 func canBePart(rest string) bool {
 	return len(rest) >= minOtherLetters && strings.ContainsAny(rest, "aeiouy") &&
@@ -304,9 +318,7 @@ func canBePart(rest string) bool {
 // documents. A word that the index contains is split only if these two make up all of it.
 func (e *expander) splitCompound(t *wordTerm) (parts []analysis.QueryTerm) {
 	word := t.Word
-	if !t.Stem || t.Whole || t.Derived >= analysis.DerivedCorrection || len(word) < 2*minPartLetters ||
-		!slices.ContainsFunc(e.view.segs, func(s segView) bool { return s.seg.compounds().chunks != nil }) ||
-		e.isFragment(t) {
+	if !e.mayBeCompound(t) || e.isFragment(t) {
 		return nil
 	}
 
@@ -338,6 +350,55 @@ func (e *expander) splitCompound(t *wordTerm) (parts []analysis.QueryTerm) {
 		}
 	}
 	return parts
+}
+
+func (e *expander) mayBeCompound(t *wordTerm) bool {
+	isPlainWord := t.Stem && !t.Whole && t.Derived < analysis.DerivedCorrection
+	isLong := len(t.Word) >= 2*minPartLetters || t.Unfinished && len(t.Word) >= minPartLetters+minOtherLetters
+	return isPlainWord && isLong &&
+		slices.ContainsFunc(e.view.segs, func(s segView) bool { return s.seg.compounds().chunks != nil })
+}
+
+// allHalves returns every pair of parts that [expander.splitCompound] might choose. Its choice changes with the
+// words of other documents, which must not take a match away.
+func (e *expander) allHalves(t *wordTerm) (out [][2]wordTerm) {
+	const maxPairs = 16 // more than any real word has
+	if !e.mayBeCompound(t) {
+		return nil
+	}
+
+	word := t.Word
+	for end := minPartLetters; end <= len(word)-minOtherLetters; end++ {
+		if !utf8.RuneStart(word[end]) || !e.isPartWord(word[:end]) {
+			continue
+		}
+
+		for at := end; at <= len(word)-minOtherLetters && len(out) < maxPairs; at++ {
+			first, last := word[:end], word[at:]
+			if !utf8.RuneStart(word[at]) || !e.areHalves(t, first, last) {
+				continue
+			}
+
+			pair := [2]wordTerm(e.lookUp([]analysis.QueryTerm{
+				e.plainTerm(analysis.QueryTerm{Word: first}),
+				e.plainTerm(analysis.QueryTerm{Word: last, Unfinished: t.Unfinished}),
+			}))
+			if t.Unfinished {
+				e.addPrefixMatches(&pair[1])
+			}
+			out = append(out, pair)
+		}
+	}
+	return out
+}
+
+// areHalves reports whether the end of a word is a plausible last part, given its first one.
+func (e *expander) areHalves(t *wordTerm, first, last string) bool {
+	areAdjacent := len(t.Word)-len(first)-len(last) <= maxLinkLetters
+	if !areAdjacent && min(len(first), len(last)) < minLonePartLetters {
+		return false
+	}
+	return t.Unfinished && e.startsWord(last) || len(last) >= minPartLetters && e.isPartWord(withoutEnding(last))
 }
 
 // isPartWord reports whether a visible document in a language with compounds has an inflection of base. It is asked

@@ -18,7 +18,9 @@ func (e *expander) pluralAlternatives(t *wordTerm) []alternative {
 
 	var terms forms
 	for _, other := range analysis.SingularsAndPlurals(t.Word) {
-		terms = e.ownTerms(terms, other, true, isNotEnglish)
+		if e.startsWord(other) { // most are no words, and a catalog has records in the languages of many stemmers
+			terms = e.ownTerms(terms, other, true, isNotEnglish)
+		}
 	}
 	terms = slices.DeleteFunc(compactForms(terms), func(f analysis.Form) bool {
 		return t.hasForm(f) || !e.hasVisibleForm(forms{f})

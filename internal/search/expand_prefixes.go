@@ -2,6 +2,10 @@ package search
 
 import (
 	"iter"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"granary.dev/granary/internal/search/analysis"
 )
@@ -59,7 +63,7 @@ func (v *View) namesWithPrefix(prefix string) iter.Seq[docRef] {
 func (sc *scope) startsWord(prefix string) bool {
 	for seg := range sc.view.segs {
 		d := &sc.view.segs[seg].seg.terms
-		for _, terms := range [...]iter.Seq[int]{d.spellingsWithPrefix(prefix), d.unstemmedWithPrefix(prefix)} {
+		for _, terms := range [...]iter.Seq[int]{d.spellingsWithPrefix(prefix), d.termsWithPrefix(prefix)} {
 			for at := range terms {
 				if sc.isSpellingVisible(seg, d.list(at)) {
 					return true
@@ -76,7 +80,76 @@ func (sc *scope) startsWord(prefix string) bool {
 	return false
 }
 
-// isFragment reports whether an unfinished word is only the beginning of others, and so has no inflections or parts.
+// isFragment reports whether an unfinished word is only the beginning of others.
 func (e *expander) isFragment(t *wordTerm) bool {
 	return t.Unfinished && t.df > 0 && e.countSpelling(t.Word, 1) == 0 && e.startsWord(t.Word)
+}
+
+// isFrequentFragment reports whether a fragment starts so many words that its inflections and parts can be skipped.
+func (e *expander) isFrequentFragment(t *wordTerm) bool {
+	return t.Unfinished && e.hasEnoughMatches(t) && e.isFragment(t)
+}
+
+// lastKeyAlternatives returns the other forms of the words that one more key would finish. So batterie finds
+// "battery" if a document has "batteries".
+func (e *expander) lastKeyAlternatives(t *wordTerm) (out []alternative) {
+	if !t.Unfinished || !t.Stem || analysis.CountLetters(t.Word) < minPartLetters-1 || e.hasEnoughMatches(t) {
+		return nil
+	}
+
+	words := e.wordsOfSegments(func(seg int) (found []string) {
+		d := &e.view.segs[seg].seg.terms
+		for at := range d.spellingsOneLonger(t.Word) {
+			if e.isSpellingVisible(seg, d.list(at)) {
+				found = append(found, string(d.term(at)[1:]))
+			}
+		}
+		return found
+	})
+	slices.Sort(words)
+
+	var stems forms
+	for _, word := range slices.Compact(words) {
+		finished := &wordTerm{QueryTerm: e.plainTerm(analysis.QueryTerm{Word: word})}
+		stems = append(stems, e.assumedForms(finished.Forms)...)
+		out = slices.Concat(out, e.inflectionsOf(finished), e.compoundAlternatives(finished))
+	}
+	out = append(out, alternative{words: []forms{stems}})
+
+	for i := range out {
+		out[i].share = completionShare
+	}
+	return out
+}
+
+// syllableAlternatives lets the end of a Korean query match what its last syllable may still become.
+func (e *expander) syllableAlternatives(t *wordTerm) (out []alternative) {
+	last, size := utf8.DecodeLastRuneInString(t.Word)
+	if !e.query.AsYouType || !unicode.Is(unicode.Hangul, last) || !strings.HasSuffix(lowerCase(e.query.Text), t.Word) {
+		return nil
+	}
+	head := t.Word[:len(t.Word)-size]
+
+	out = []alternative{{words: []forms{e.termsStarting(head, analysis.LongerSyllables(last))}, share: prefixShare}}
+	if shorter, initial, ok := analysis.CutFinalConsonant(last); ok {
+		words := []forms{e.termsStarting(string(shorter), analysis.LongerSyllables(initial))}
+		if head != "" {
+			words = append(words, formsOf(head+string(shorter)))
+		}
+		out = append(out, alternative{words: words, share: prefixShare})
+	}
+	return out
+}
+
+// termsStarting returns the visible terms that start with head and a character of a range.
+func (sc *scope) termsStarting(head string, next analysis.RuneRange) forms {
+	return formsOf(sc.wordsOfSegments(func(seg int) (found []string) {
+		d := &sc.view.segs[seg].seg.terms
+		for at, end := d.search(head+string(next.From)), d.search(head+string(next.To)); at < end; at++ {
+			if sc.isVisible(seg, d.list(at)) {
+				found = append(found, string(d.term(at)))
+			}
+		}
+		return found
+	})...)
 }

@@ -35,7 +35,7 @@ type FacetQuery struct {
 	Filter       *filter.Filter // must not refer to pages
 	Among        []string       // document ids; nil: all documents
 	MaxValues    int            // per field; positive
-	ValuePrefix  string         // ignores case
+	ValuePrefix  string         // of any word of a value; ignores case and accents
 	Words        *WordMatches   // of the same view; nil: all documents
 	MaxDocuments int            // how many to list
 }
@@ -44,7 +44,7 @@ type FacetQuery struct {
 type FacetSpec struct {
 	Field       filter.Field
 	MaxValues   int          // positive
-	ValuePrefix string       // ignores case
+	ValuePrefix string       // of any word of a value; ignores case and accents
 	Ranges      []FacetRange // are counted instead of values
 
 	// On a results page, Selection restricts the hits and the other facets. It is nil if nothing is selected.
@@ -201,28 +201,56 @@ func countFacet(selections []selection, spec *FacetSpec) Facet {
 		})
 	}
 
-	if len(spec.Ranges) > 0 {
+	switch {
+	case len(spec.Ranges) > 0:
 		out.Values = countRanges(selections, spec.Ranges)
 		out.Distinct = len(out.Values)
-	} else {
-		counts, varied := MergeSpellings(countValues(selections, spec, types), spec.Selected)
-		out.varied = varied
-		out.Values = TopFacetValues(counts, spec.MaxValues, spec.Selected)
-		out.Distinct = len(counts)
+	case spec.ValuePrefix != "" || spec.Field.Kind == filter.KindDate: // these need the text of each value
+		out.Distinct = out.listValues(countValues(selections, spec, types), spec)
+	default:
+		var counts map[string]int
+		counts, out.Distinct = countLeaders(selections, spec, types)
+		out.listValues(counts, spec)
 	}
 
 	out.Types = slices.Sorted(maps.Keys(types))
 	return out
 }
 
+// listValues sets the values of a facet from the counts of their spellings, and returns how many it chose from.
+func (f *Facet) listValues(counts map[string]int, spec *FacetSpec) int {
+	counts, f.varied = MergeSpellings(counts, spec.Selected)
+	f.Values = TopFacetValues(counts, spec.MaxValues, spec.Selected)
+	return len(counts)
+}
+
+var tallies = sync.Pool{New: func() any { return new(column.Tally) }}
+
+// countLeaders is like [countValues], but returns only the values that may be listed, and the number of all.
+func countLeaders(selections []selection, spec *FacetSpec, types map[kb.ValueType]bool) (map[string]int, int) {
+	tally := tallies.Get().(*column.Tally)
+	defer tallies.Put(tally)
+	defer tally.Reset()
+
+	for _, s := range selections {
+		tally.Add(s.seg.columns(), s.docs, spec.Field)
+	}
+	for _, kind := range tally.Kinds() {
+		types[facetTypeOf(kind)] = true
+	}
+	return tally.Leaders(spec.MaxValues, spec.Selected)
+}
+
 // countValues counts the documents by value, and adds the types of the values to types.
 func countValues(selections []selection, spec *FacetSpec, types map[kb.ValueType]bool) map[string]int {
-	counts, prefix := make(map[string]int), analysis.FoldCase(spec.ValuePrefix)
+	counts, prefix := make(map[string]int), analysis.StripAccents(analysis.FoldCase(spec.ValuePrefix))
 	selected := make(map[string]bool)
 	for _, value := range spec.Selected {
 		selected[filter.FoldValue(value)] = true
 	}
-	isListed := func(folded string) bool { return strings.HasPrefix(folded, prefix) || selected[folded] }
+	isListed := func(folded string) bool {
+		return analysis.HasWordStarting(analysis.StripAccents(folded), prefix) || selected[folded]
+	}
 
 	for _, s := range selections {
 		s.seg.columns().CountValues(s.docs, spec.Field, func(v column.Value, n int) {

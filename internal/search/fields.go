@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -44,7 +45,7 @@ func fieldNameTerm(word string) string {
 
 // isFieldName reports whether a word is in the name of a searched field of a record that the search may return.
 func (sc *scope) isFieldName(word string) bool {
-	return sc.hasVisibleForm(formsOf(fieldNameTerm(word)))
+	return sc.view.hasRecords() && sc.hasVisibleForm(formsOf(fieldNameTerm(word)))
 }
 
 // addFields indexes the ids of a record, and the weights of its fields. As in BM25F, a weight multiplies the
@@ -80,3 +81,7 @@ func idTerm(id string) string {
 
 // asksForID reports whether the query is the id of an allowed record, and so is neither misspelled nor unfinished.
 func (sc *scope) asksForID() bool { return len(sc.findTitle(idTerm(sc.query.Text))) > 0 }
+
+func (v *View) hasRecords() bool {
+	return slices.ContainsFunc(v.segs, func(s segView) bool { return s.seg.records > 0 })
+}

@@ -21,7 +21,7 @@ type WordMatches struct {
 // MatchWords finds the documents that a results page counts for q.Text, for [FacetQuery.Words]. Here stop words are
 // required too. Its errors are ctx's and those of [Query.Texts].
 func (v *View) MatchWords(ctx context.Context, q Query) (*WordMatches, error) {
-	q.keepStopWords = true
+	q.keepStopWords, q.exhaustive = true, true
 	sc, err := v.newScope(ctx, &q)
 	if err != nil {
 		return nil, err

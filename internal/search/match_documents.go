@@ -67,22 +67,16 @@ func (m *wordMatcher) requirements(field string) (out []documentSets) {
 	tokens = slices.DeleteFunc(tokens, func(t analysis.QueryTerm) bool { return !m.words[t.Word] })
 
 	var (
-		joined      string       // the current compound as one word: wifi for wi-fi
-		compound    documentSets // with that word
-		needsPieces bool         // no document has the current code, so its pieces stand in: 16 and GB for 16GB
+		joined   string       // the current compound as one word: wifi for wi-fi
+		compound documentSets // with that word
 	)
 	for i, t := range tokens {
 		hasPieces := t.Derived == 0 && i+1 < len(tokens) && tokens[i+1].Derived == analysis.DerivedPiece
 
 		switch {
-		case t.Derived == analysis.DerivedPiece && !needsPieces:
+		case t.Derived != 0:
 			continue
-		case t.Derived != 0 && t.Derived != analysis.DerivedPiece:
-			continue
-		case hasPieces:
-			if needsPieces = m.withWord(t.Word).count() == 0; needsPieces {
-				continue
-			}
+		case hasPieces: // see [expander.codeAlternatives]
 		case t.Whole:
 			if !strings.Contains(joined, t.Word) { // otherwise it is two parts of the current one
 				joined = t.Word
@@ -116,8 +110,8 @@ func (m *wordMatcher) withWordOrAlternative(word string) documentSets {
 		}
 	}
 
-	if halves, ok := m.expansion.halves[word]; ok {
-		docs.add(m.withWord(halves[0]).clone().intersect(m.withWord(halves[1])))
+	for _, halves := range m.expansion.halves[word] {
+		docs.add(m.withTerm(halves[0]).intersect(m.withTerm(halves[1])))
 	}
 	return docs
 }

@@ -51,7 +51,7 @@ func (k *keywordSearch) describe(to *Result) {
 	}
 
 	to.matches = k.named
-	to.Expansions = k.expansion.indexTerms
+	to.Expansions, to.Prefixes = k.expansion.indexTerms, k.expansion.prefixes
 	to.words, to.languages = k.expansion.words, k.expansion.languages
 
 	to.Weights = make(map[string]float64, len(k.terms))

@@ -66,6 +66,33 @@ func (s *Segment) prefixPostings(prefix string, except forms, key string) wordLi
 	return l
 }
 
+// listsOfPrefixes returns a list for each prefix that starts a word.
+func (s *Segment) listsOfPrefixes(prefixes []string) (lists []wordList) {
+	for _, prefix := range prefixes {
+		if l := s.prefixPostings(prefix, nil, prefix); l.list != nil {
+			lists = append(lists, l)
+		}
+	}
+	return lists
+}
+
+// matchPrefixes returns the chunks with a word that starts with any of some prefixes, except those of a set.
+func (s *Segment) matchPrefixes(prefixes []string, except bitmap) (found []occurrence) {
+	lists := s.listsOfPrefixes(prefixes)
+	for _, l := range lists {
+		for p := readPostings(l.list); p.next(); {
+			if !except.has(uint32(p.chunk)) {
+				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
+			}
+		}
+	}
+
+	if len(lists) < 2 || len(found) < 2 {
+		return found
+	}
+	return sumByChunk(found, s.Chunks())
+}
+
 // prefixUnion merges the postings of many words. A chunk gets the frequency of its most frequent one.
 type prefixUnion struct {
 	seg      *Segment
@@ -90,7 +117,7 @@ func (u *prefixUnion) addWords(prefix string) {
 		u.addSpelling(string(d.term(at)[1:]), d.list(at))
 	}
 
-	for at := range d.unstemmedWithPrefix(prefix) {
+	for at := range d.termsWithPrefix(prefix) {
 		for p := readPostings(d.list(at)); p.next(); {
 			u.add(uint32(p.chunk), p.freq)
 		}
@@ -145,6 +172,9 @@ func (d *termDict) spellingsWithPrefix(prefix string) iter.Seq[int] {
 	}
 }
 
+// No letter of the scripts between these two characters folds to a Latin one.
+const otherScripts, latinAdditions = '\u0370', '\u1E00'
+
 // walkFolded yields the terms that start with head, and go on with letters that fold to rest.
 func (d *termDict) walkFolded(head, rest string, yield func(int) bool) bool {
 	from, end := d.search(head), d.search(head+"\xff")
@@ -163,7 +193,12 @@ func (d *termDict) walkFolded(head, rest string, yield func(int) bool) bool {
 
 	// Any other letter may fold to the wanted ones: é to e, ß to ss.
 	for at := d.search(head + "\x80"); at < end; {
-		_, size := utf8.DecodeRune(d.term(at)[len(head):])
+		letter, size := utf8.DecodeRune(d.term(at)[len(head):])
+		if rest[0] < utf8.RuneSelf && otherScripts <= letter && letter < latinAdditions {
+			at = d.search(head + string(latinAdditions))
+			continue
+		}
+
 		next := string(d.term(at)[:len(head)+size])
 		folded := analysis.FoldPrefix(next[len(head):])
 
@@ -176,15 +211,35 @@ func (d *termDict) walkFolded(head, rest string, yield func(int) bool) bool {
 	return true
 }
 
-// unstemmedWithPrefix yields the indexes of the terms that start with a prefix and are their own spellings:
-// numbers, codes and very short words.
-func (d *termDict) unstemmedWithPrefix(prefix string) iter.Seq[int] {
+// termsWithPrefix yields the indexes of the terms that start with a prefix and may have no spelling: numbers,
+// codes, very short words, and the stems of joined words such as tshirt for T-shirt.
+func (d *termDict) termsWithPrefix(prefix string) iter.Seq[int] {
+	withStems := analysis.StartsJoinedWords(prefix)
+
 	return func(yield func(int) bool) {
 		for at := range d.withPrefix(prefix) {
 			term := d.term(at)
-			if (len(term) < analysis.MinSpellingBytes || bytes.ContainsFunc(term, unicode.IsNumber)) && !yield(at) {
+			matches := withStems || len(term) < analysis.MinSpellingBytes || bytes.ContainsFunc(term, unicode.IsNumber)
+			if matches && !yield(at) {
 				return
 			}
+		}
+	}
+}
+
+// spellingsOneLonger yields the indexes of the spellings that consist of a prefix and one more letter.
+func (d *termDict) spellingsOneLonger(prefix string) iter.Seq[int] {
+	head := string(analysis.MarkSpelling) + prefix
+
+	return func(yield func(int) bool) {
+		var bound []byte
+		for at, end := d.search(head+"\x00"), d.search(head+"\xff"); at < end; at = d.seek(at, bound) {
+			term := d.term(at)
+			_, size := utf8.DecodeRune(term[len(head):])
+			if len(term) == len(head)+size && !yield(at) {
+				return
+			}
+			bound = append(append(bound[:0], term[:len(head)+size]...), 0xff)
 		}
 	}
 }

@@ -86,6 +86,7 @@ type Query struct {
 	Uncorrected      string // Text as it was typed; "": typos are not tolerated
 
 	keepStopWords bool
+	exhaustive    bool       // the matches are counted, so expansion may not skip those that could not rank high
 	expanded      *expansion // of the results page that this search ranks; may be nil
 }
 
@@ -141,6 +142,7 @@ type Result struct {
 	Revision      uint64              // of the view that answered
 	Weights       map[string]float64  // of the query words, for [Result.Highlighter]
 	Expansions    map[string][]string // further index terms that each query word matched, for [Result.Highlighter]
+	Prefixes      []string            // likewise, beginnings of words
 	Plan          Plan
 	Page          *Page // set by [View.SearchPage]
 	matches       documentMatches
@@ -227,6 +229,7 @@ type TermPlan struct {
 func (r *Result) Highlighter(query string) *highlight.Highlighter {
 	h := highlight.New(query)
 	h.Weights, h.Expansions = r.Weights, r.Expansions
+	h.Prefixes = slices.Clip(r.Prefixes)
 	h.Reuse(r.words, r.languages)
 	return h
 }

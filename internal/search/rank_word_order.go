@@ -18,10 +18,11 @@ import (
 type orderGrade uint8
 
 const (
-	withinField orderGrade = iota + 1
+	nearlyWithinTitle orderGrade = iota + 1 // but for one typo
+	withinField
 	startsField
 	withinTitle
-	nearlyStartsTitle // but for one typo
+	nearlyStartsTitle // likewise
 	nearlyTitle       // likewise
 	startsTitleWord   // the last word of the query goes on in the title
 	startsTitle
@@ -103,7 +104,7 @@ func (r *ranker) promoteWordOrder() {
 	if r.query.AsYouType {
 		r.gradeWordOrder()
 	}
-	if len(r.exact.titleStarts) == 0 && len(r.exact.titled) == 0 {
+	if len(r.exact.titleStarts) == 0 && len(r.exact.titled) == 0 || r.query.Text != r.query.Uncorrected {
 		r.gradeMisspelledTitles()
 	}
 
@@ -162,6 +163,9 @@ func (r *ranker) gradeFields(c *candidate, typed *typedText) (grade orderGrade) 
 	if typed.indexIn(c.doc.title) >= 0 {
 		return withinTitle
 	}
+	if !r.hasAllWords(c) { // a field that has them is not searched
+		return 0
+	}
 
 	d := r.view.documentOf(c.chunk)
 	for field := range r.view.segs[d.seg].seg.descs[d.doc].Load().metadata.All {
@@ -175,10 +179,6 @@ func (r *ranker) gradeFields(c *candidate, typed *typedText) (grade orderGrade) 
 		default:
 			grade = max(grade, withinField)
 		}
-	}
-
-	if grade > 0 && !r.hasAllWords(c) { // the field is not searched
-		return 0
 	}
 	return grade
 }
@@ -197,11 +197,12 @@ func (r *ranker) hasAllWords(c *candidate) bool {
 // the typos that the speller cannot: those in short words, and those that make another word.
 func (r *ranker) gradeMisspelledTitles() {
 	typed := newTypedText(r.query.Uncorrected, r.query.AsYouType)
-	if utf8.RuneCountInString(typed.key) < analysis.MinTypoLetters {
+	isShort := utf8.RuneCountInString(typed.key) < analysis.MinTypoLetters
+	if typed.key == "" || isShort && len(r.query.Corrections) == 0 {
 		return
 	}
 
-	grades := make(map[*candidate]orderGrade)
+	grades := make(map[*candidate]orderMatch)
 	for i := range r.found {
 		c := &r.found[i]
 		if r.view.segmentOf(c.chunk).seg.records == 0 || !r.isMatchingRecord(c) {
@@ -212,11 +213,8 @@ func (r *ranker) gradeMisspelledTitles() {
 			continue
 		}
 
-		rest, ok := analysis.CutMisspelled(suggestionKey(c.doc.title), typed.key)
-		if ok && rest == "" {
-			grades[c] = nearlyTitle
-		} else if ok && r.query.AsYouType {
-			grades[c] = nearlyStartsTitle
+		if m := r.matchMisspelled(c, typed.key); m.grade > 0 {
+			grades[c] = m
 		}
 	}
 
@@ -224,13 +222,44 @@ func (r *ranker) gradeMisspelledTitles() {
 	isGuess := func(c Correction) bool { return c.Kind != CorrectionOfRare }
 	if len(grades) > 0 && !slices.ContainsFunc(r.query.Corrections, isGuess) {
 		for i := range r.found {
-			if c := &r.found[i]; grades[c] == 0 && r.hasAllWords(c) {
+			if c := &r.found[i]; grades[c].grade == 0 && r.hasAllWords(c) {
 				return
 			}
 		}
 	}
 
-	for c, grade := range grades {
-		c.order = orderMatch{grade, c.score}
+	for c, m := range grades {
+		if m.grade > c.order.grade {
+			c.order = m
+		}
 	}
+}
+
+// matchMisspelled says where a candidate's title has the key of a query, but for one typo.
+func (r *ranker) matchMisspelled(c *candidate, typed string) orderMatch {
+	// The likelier kinds of typos take the upper half of a grade.
+	match := func(grade orderGrade, text string) orderMatch {
+		if analysis.StartsWithAllKeys(text, typed) {
+			return orderMatch{grade, (1 + c.score) / 2}
+		}
+		return orderMatch{grade, c.score / 2}
+	}
+
+	title := suggestionKey(c.doc.title)
+	switch rest, ok := analysis.CutMisspelled(title, typed); {
+	case ok && rest == "":
+		return match(nearlyTitle, title)
+	case ok && r.query.AsYouType:
+		return match(nearlyStartsTitle, title)
+	case !r.query.AsYouType || len(r.query.Corrections) == 0:
+		return orderMatch{}
+	}
+
+	for title != "" {
+		_, title, _ = strings.Cut(title, " ")
+		if _, ok := analysis.CutMisspelled(title, typed); ok {
+			return match(nearlyWithinTitle, title)
+		}
+	}
+	return orderMatch{}
 }

@@ -61,6 +61,7 @@ func (v *View) SearchPage(ctx context.Context, q Query, p PageQuery) (Result, er
 	matching := q
 	matching.Mode = ModeKeyword
 	matching.NoDocumentBoost = true
+	matching.exhaustive = true
 	sc, err := v.newScope(ctx, &matching)
 	if err != nil {
 		return Result{}, err

@@ -99,7 +99,7 @@ func (sp *speller) checkWords(ctx context.Context, text string, suspects []analy
 		if documents > 0 {
 			proposal = sp.usualSpelling(word)
 			put(&out.Documents, typed, documents)
-		} else if proposal, known, err = sp.proposeFor(ctx, word); err != nil {
+		} else if proposal, known, err = sp.proposeFor(ctx, word, sp.query.AsYouType && w.End == len(text)); err != nil {
 			return out, err
 		} else if known {
 			continue
@@ -156,12 +156,12 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 func lowerCase(word string) string { return string(analysis.Normalize(nil, word)) }
 
 // proposeFor returns the correction of a word that no visible document spells that way, unless one matches it anyway.
-func (sp *speller) proposeFor(ctx context.Context, word string) (proposal string, known bool, err error) {
-	t := &sp.lookUp([]analysis.QueryTerm{sp.plainTerm(analysis.QueryTerm{Word: word})})[0]
+func (sp *speller) proposeFor(ctx context.Context, word string, isUnfinished bool) (proposal string, known bool, err error) {
+	t := &sp.lookUp([]analysis.QueryTerm{sp.plainTerm(analysis.QueryTerm{Word: word, Unfinished: isUnfinished})})[0]
 	if sp.isKnown(t) || sp.isLabel(t) {
 		return "", true, nil
 	}
-	alternatives, err := sp.verifyPhrases(ctx, sp.alternativesOf(t, nil))
+	alternatives, err := sp.verifyPhrases(ctx, t, sp.alternativesOf(t, nil))
 	sp.addAlternatives(t, alternatives)
 	if err != nil || sp.isKnown(t) {
 		return "", true, err

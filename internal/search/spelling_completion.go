@@ -26,7 +26,7 @@ const (
 // completion is a word that may be what the user is typing.
 type completion struct {
 	word      string
-	documents int // that are visible and have it
+	documents int // that are visible and have it, times the odds of its typo
 	inContext int // chunks that have it, and the rarest other word of the query
 }
 
@@ -53,7 +53,7 @@ func (sp *speller) complete() string {
 		return q.Text
 	}
 
-	found := sp.completionsOf(word, 0)
+	found := sp.completionsOf(word, 0, false)
 	if len(found) == 0 || sp.asksForID() {
 		return q.Text
 	}
@@ -96,9 +96,12 @@ func (v *View) CompleteMisspelled(
 		return nil, err
 	}
 
-	found := sp.completionsOf(word, 1)
+	found := sp.completionsOf(word, 1, false)
+	if len(found) == 0 && proposal == "" && !isTooShort(word) {
+		found = sp.completionsOf(word, 1, true)
+	}
 	if len(found) == 0 && proposal == "" && analysis.CountLetters(word) >= twoTypoLetters {
-		found = sp.completionsOf(word, 2)
+		found = sp.completionsOf(word, 2, false)
 	}
 	if len(found) == 0 {
 		return corrections, nil
@@ -107,6 +110,10 @@ func (v *View) CompleteMisspelled(
 	// A word that is as long as its correction may be right, and is not replaced.
 	chunks := sp.contextChunks(before)
 	best := sp.bestCompletion(found, chunks)
+	if proposal == "" && analysis.EditDistance(word, best.word) <= 1 {
+		guess := Correction{typed, analysis.WithCaseOf(typed, best.word), CorrectionOfUnknown}
+		return append(corrections, guess), nil
+	}
 	if best.word == lowerCase(proposal) || analysis.EditDistance(word, best.word) <= 1 {
 		return corrections, nil
 	}
@@ -119,6 +126,16 @@ func (v *View) CompleteMisspelled(
 
 	corrections = slices.DeleteFunc(corrections, func(c Correction) bool { return c.Original == typed })
 	return append(corrections, Correction{Original: typed, Corrected: analysis.WithCaseOf(typed, best.word)}), nil
+}
+
+// typoOdds weighs a text that starts within a typo of typed. A letter can be left out in one way, but a wrong key
+// can be any of the alphabet, so each of those typos is much rarer.
+func typoOdds(text, typed string) int {
+	const otherKeys = 25
+	if analysis.StartsWithAllKeys(text, typed) {
+		return otherKeys
+	}
+	return 1
 }
 
 // lacksOneLetter reports whether typed is word without one of its letters.
@@ -138,7 +155,7 @@ func (sp *speller) isWholeWord(word string) bool {
 func hasDigit(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
 
 // completionsOf returns the most frequent words whose beginning is within some edits of prefix.
-func (sp *speller) completionsOf(prefix string, edits int) []completion {
+func (sp *speller) completionsOf(prefix string, edits int, anyInitial bool) []completion {
 	mark := string(analysis.MarkSpelling)
 	if hasDigit(prefix) {
 		mark = "" // a code is not stemmed, so its term is its spelling
@@ -147,7 +164,7 @@ func (sp *speller) completionsOf(prefix string, edits int) []completion {
 	documents := make(map[string]int)
 	for i := range sp.view.segs {
 		d := &sp.view.segs[i].seg.terms
-		for at := range d.startingNear(mark, prefix, edits) {
+		for at := range d.startingNear(mark, prefix, edits, anyInitial) {
 			if n := sp.countAllowed(i, d.list(at)); n > 0 {
 				documents[string(d.term(at)[len(mark):])] += n
 			}
@@ -160,7 +177,11 @@ func (sp *speller) completionsOf(prefix string, edits int) []completion {
 	var found []completion
 	for word, n := range documents {
 		if word != prefix && !analysis.IsStopWord(word) {
-			found = append(found, completion{word: word, documents: min(n, maxCountedPostings)})
+			c := completion{word: word, documents: min(n, maxCountedPostings)}
+			if edits > 0 {
+				c.documents *= typoOdds(word, prefix)
+			}
+			found = append(found, c)
 		}
 	}
 	slices.SortFunc(found, func(a, b completion) int {
@@ -237,12 +258,15 @@ func (sp *speller) countAmong(word string, chunks []uint32) (n int) {
 }
 
 // startingNear yields the indexes of the terms that consist of mark and a word whose beginning is within some edits
-// of prefix, and has its first letter. Like [termDict.near], it treats the sorted terms as a trie.
-func (d *termDict) startingNear(mark, prefix string, edits int) iter.Seq[int] {
-	_, size := utf8.DecodeRuneInString(prefix)
-	initial := mark + prefix[:size]
+// of prefix, each with that beginning. Like [termDict.near], it treats the sorted terms as a trie.
+func (d *termDict) startingNear(mark, prefix string, edits int, anyInitial bool) iter.Seq2[int, []byte] {
+	initial := mark
+	if _, size := utf8.DecodeRuneInString(prefix); !anyInitial {
+		initial += prefix[:size]
+	}
 
-	return func(yield func(int) bool) {
+	return func(yield func(int, []byte) bool) {
+		letters := []rune(strings.Map(analysis.BaseLetter, prefix))
 		table := analysis.NewEditTable(prefix)
 		var bound []byte
 		for i, end := d.search(initial), d.search(initial+"\xff"); i < end; {
@@ -254,9 +278,13 @@ func (d *termDict) startingNear(mark, prefix string, edits int) iter.Seq[int] {
 
 			// All terms that start with the same n bytes share the outcome.
 			bound = append(append(bound[:0], d.term(i)[:len(mark)+n]...), 0xff)
+			if !matches {
+				bound = bound[:len(bound)-1]
+				bound[len(bound)-1] = nextViableByte(bound[len(bound)-1], letters)
+			}
 			next := d.seek(i, bound)
 			for ; matches && i < next; i++ {
-				if !yield(i) {
+				if !yield(i, d.term(i)[len(mark):][:n]) {
 					return
 				}
 			}

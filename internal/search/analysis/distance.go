@@ -135,3 +135,20 @@ func CutMisspelled(text, typed string) (rest string, ok bool) {
 	}
 	return "", false
 }
+
+// StartsWithAllKeys reports whether text starts with typed, but for a missing letter, a doubled one, or two swapped
+// ones. So no key was hit by mistake.
+func StartsWithAllKeys(text, typed string) bool {
+	a, b := []rune(text), []rune(typed)
+	var previous rune
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		previous, a, b = a[0], a[1:], b[1:]
+	}
+	if len(a) == 0 || len(b) == 0 {
+		return len(b) == 0
+	}
+
+	starts := func(a, b []rune) bool { return len(a) >= len(b) && slices.Equal(a[:len(b)], b) }
+	isSwapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] && starts(a[2:], b[2:])
+	return isSwapped || starts(a[1:], b) || b[0] == previous && starts(a, b[1:])
+}

@@ -16,7 +16,7 @@ import (
 //	!WORD     an acronym as it is written, such as SLA or SLAs
 //	|term     the table rows that contain a term, for ranking by row
 //	#hash     a whole title or defined name, for exact matches
-//	:stem     a word in the name of a record's field, which matches no query word
+//	:stem     a word in the name of a record's field, which alone matches no query word
 //
 // No token begins with such a byte.
 const (

@@ -120,3 +120,16 @@ func (t *Tokenizer) emitWithUnit(text string, start, end int) {
 	t.buf = Normalize(Normalize(t.buf[:0], text[start:end]), text[from:to])
 	t.Emit(Token{Text: t.buf, Start: start, End: to, derived: DerivedJoined})
 }
+
+// CutCode splits a word that consists of letters and a number, in either order. It returns false for any other, and
+// for a number with a unit, which the index has as one word anyway.
+func CutCode(word string) (first, second string, ok bool) {
+	middle := scanRun(word, 0)
+	first, second = word[:middle], word[middle:]
+	if first == "" || second == "" || len(word) == 2 || scanRun(word, middle) < len(word) {
+		return "", "", false
+	}
+
+	hasUnit := isDigit(word[0]) && utf8.RuneCountInString(second) <= maxUnitLetters && !IsStopWord(second)
+	return first, second, !hasUnit
+}

@@ -50,3 +50,24 @@ func FoldPrefix(word string) string {
 	}
 	return folded.String()
 }
+
+// StartsJoinedWords reports whether a prefix is long enough to match across a hyphen, as tsh does in T-shirt.
+func StartsJoinedWords(prefix string) bool {
+	const minLetters = 3
+	return utf8.RuneCountInString(prefix) >= minLetters
+}
+
+// HasWordStarting reports whether a text has a prefix at its start, or where a word may begin. In a script without
+// spaces, that is anywhere.
+func HasWordStarting(text, prefix string) bool {
+	inWord := false
+	for at, r := range text {
+		class := classOf(r)
+		isLetter := class == classWord || class == classDigit
+		if (!inWord || !isLetter) && strings.HasPrefix(text[at:], prefix) {
+			return true
+		}
+		inWord = isLetter
+	}
+	return false
+}

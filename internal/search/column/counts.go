@@ -2,6 +2,7 @@ package column
 
 import (
 	"math/bits"
+	"slices"
 	"strconv"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -50,9 +51,9 @@ func countAmong(selected []uint64, docs []uint16) (n int) {
 	return n
 }
 
-// counts returns the number of selected documents for each distinct value.
-func (c *values) counts(selected []uint64) []int32 {
-	counts := make([]int32, len(c.distinct))
+// counts returns the number of selected documents for each distinct value, in the room of buffer.
+func (c *values) counts(buffer []int32, selected []uint64) []int32 {
+	counts := append(buffer[:0], make([]int32, len(c.distinct))...)
 	if c.forward == nil {
 		for i := range counts {
 			counts[i] = int32(countAmong(selected, c.docsOf(i)))
@@ -72,7 +73,7 @@ func (c *values) counts(selected []uint64) []int32 {
 func (r Reader) CountValues(selected []uint64, f filter.Field, add func(Value, int)) {
 	for block, words := range blocks(selected) {
 		c := r.valuesOf(block, f)
-		for i, n := range c.counts(words) {
+		for i, n := range c.counts(nil, words) {
 			if n > 0 && !c.distinct[i].repeat {
 				add(c.distinct[i], int(n))
 			}
@@ -102,13 +103,47 @@ func (r Reader) Extremes(selected []uint64, f filter.Field, add func(Value)) {
 	for block, words := range blocks(selected) {
 		c := r.valuesOf(block, f)
 
-		from := 0
-		for _, to := range c.classes {
+		ordinals, areFew := c.fewOrdinals(words)
+
+		start := 0
+		for _, end := range c.classes {
+			from, to := start, end
+			if start = end; areFew {
+				from, to = narrowTo(ordinals, from, to)
+			}
 			c.addFirst(words, from, to, +1, add)
 			c.addFirst(words, to-1, from-1, -1, add)
-			from = to
 		}
 	}
+}
+
+// fewOrdinals returns the sorted values of a few selected documents. A walk would pass most others to find them.
+func (c *values) fewOrdinals(selected []uint64) (ordinals []int, ok bool) {
+	const few = 64
+	if c.forward == nil {
+		return nil, false
+	}
+
+	for i, word := range selected {
+		for word &= c.forward.present[i]; word != 0; word &= word - 1 {
+			if len(ordinals) == few {
+				return nil, false
+			}
+			ordinals = append(ordinals, int(c.forward.ordinals[64*i+bits.TrailingZeros64(word)]))
+		}
+	}
+	slices.Sort(ordinals)
+	return ordinals, true
+}
+
+// narrowTo returns the shortest part of a range that has the same of some sorted numbers.
+func narrowTo(sorted []int, from, to int) (int, int) {
+	first, _ := slices.BinarySearch(sorted, from)
+	end, _ := slices.BinarySearch(sorted, to)
+	if first == end {
+		return from, from
+	}
+	return sorted[first], sorted[end-1] + 1
 }
 
 // addFirst walks the values of one class, and calls add with the first that a selected document has. It goes on

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/filter"
@@ -26,6 +27,9 @@ type values struct {
 	docs     []uint16
 	present  []uint16 // the documents with any value
 	forward  *forward // may be nil
+
+	keysOnce sync.Once
+	keys     []facetKey // see [values.facetKeys]
 }
 
 // valuesOf returns a column. It is empty if no document of the block has the field.
@@ -50,7 +54,7 @@ func (r Reader) valuesOf(block int, f filter.Field) *values {
 		}
 		c := b.finish(f)
 		c.forward = newForward(c, min(blockSize, r.Documents-block*blockSize))
-		return c, 256 + 40*len(c.distinct) + 2*(len(c.docs)+len(c.present)) + c.forward.bytes()
+		return c, 256 + 56*len(c.distinct) + 2*(len(c.docs)+len(c.present)) + c.forward.bytes()
 	})
 }
 

@@ -88,6 +88,11 @@ func (h *Highlighter) matches(text, language string) []match {
 	return matches
 }
 
+// Marks returns the ranges of a text that match the query. Unlike [Highlighter.Show], it chooses no snippet.
+func (h *Highlighter) Marks(text, language string) []analysis.Range {
+	return mergeRanges(h.matches(text, language))
+}
+
 func sortMatches(matches []match) {
 	slices.SortFunc(matches, func(a, b match) int {
 		if a.Start != b.Start {

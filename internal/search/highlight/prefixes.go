@@ -3,6 +3,7 @@ package highlight
 import (
 	"math"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/search/analysis"
@@ -19,11 +20,13 @@ func (h *Highlighter) appendPrefixMatches(out []match, text string) []match {
 
 	h.tokens.Filter = nil
 	h.tokens.Emit = func(t analysis.Token) {
-		if t.Stem && !t.Counted && !t.MixedCase { // the index has only the parts of well-known
-			return
-		}
+		isJoined := t.Stem && !t.Counted && !t.MixedCase
 
 		for _, prefix := range h.Prefixes {
+			if isJoined && !crossesParts(prefix, text[t.Start:t.End]) {
+				continue
+			}
+
 			mayMatch := t.Text[0] == prefix[0] || t.Text[0] >= utf8.RuneSelf
 			if mayMatch && strings.HasPrefix(analysis.FoldPrefix(string(t.Text)), prefix) {
 				out = append(out, match{analysis.Range{Start: t.Start, End: t.End}, unfinishedWord, h.weightOf(prefix)})
@@ -32,4 +35,10 @@ func (h *Highlighter) appendPrefixMatches(out []match, text string) []match {
 	}
 	h.tokens.Run(text)
 	return out
+}
+
+// crossesParts reports whether a prefix goes beyond the first part of a word such as well-known.
+func crossesParts(prefix, word string) bool {
+	first := strings.IndexFunc(word, func(r rune) bool { return !unicode.IsLetter(r) })
+	return analysis.StartsJoinedWords(prefix) && first > 0 && len(prefix) > first
 }

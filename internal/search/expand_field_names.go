@@ -1,0 +1,137 @@
+package search
+
+import (
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/highlight"
+)
+
+// People name a field beside its value: shoe size 42. The name alone is no match, because nearly all records have
+// it: "vegan burger" must not find vegan: false. So the name matches the records in which that field has the word
+// before or after it. The index does not know the field of a word, but it has each record's short fields.
+
+// addFieldNames adds those matches to the words of a query, which must have their other alternatives.
+func (e *expander) addFieldNames(words []wordTerm) {
+	// The matches of one name must not count as values for the next.
+	matches := make(map[int][][]occurrence)
+	for i := range words {
+		t := &words[i]
+		if !e.isFieldName(t.Word) {
+			continue
+		}
+
+		matches[i] = nil
+		if len(words) <= shortQueryWords && !analysis.IsStopWord(t.Word) {
+			matches[i] = e.newNamedField(t.Word, e.wordsBeside(words, i)).match()
+		}
+	}
+
+	for i, chunks := range matches {
+		t := &words[i]
+		if chunks != nil {
+			e.addAlternatives(t, []alternative{{chunks: chunks, share: fieldNameShare}})
+		}
+		if t.df == 0 {
+			t.Whole = true // "price" in a question is no sign that the records are about something else
+		}
+	}
+}
+
+// wordsBeside returns the words on each side of a field's name, up to one that cannot belong to the name as
+// "number" does in "invoice number 4712".
+func (e *expander) wordsBeside(words []wordTerm, at int) (beside []wordTerm) {
+	for _, step := range [...]int{-1, 1} {
+		for i := at + step; 0 <= i && i < len(words); i += step {
+			beside = append(beside, words[i])
+			if t := &words[i]; !t.Whole && t.Derived == 0 && !e.isFieldName(t.Word) {
+				break
+			}
+		}
+	}
+	return beside
+}
+
+// namedField finds the records in which a field with a word in its name has one of some other words.
+type namedField struct {
+	*expander
+	name   string // see [fieldNameTerm]
+	others []wordTerm
+
+	values       *highlight.Highlighter // of others
+	isNamed      map[string]bool        // by metadata key
+	valueMatches map[[2]string]bool     // by value and language
+}
+
+func (e *expander) newNamedField(word string, others []wordTerm) *namedField {
+	var words, prefixes []string
+	for i := range others {
+		words = append(words, others[i].Word)
+		if others[i].Unfinished {
+			prefixes = append(prefixes, analysis.FoldPrefix(others[i].Word))
+		}
+	}
+
+	values := highlight.New(strings.Join(words, ", "))
+	values.Expansions, values.Prefixes = e.indexTerms, append(prefixes, e.prefixes...)
+	return &namedField{expander: e, name: fieldNameTerm(word), others: others, values: values}
+}
+
+// maxComparedRecords bounds the records whose fields a plain search compares for one word of the query.
+const maxComparedRecords = 4096
+
+// match returns the allowed chunks of those records, by segment.
+func (f *namedField) match() [][]occurrence {
+	candidates := f.view.noChunks()
+	for i := range f.others {
+		// A frequent word says little, so a ranking can do without it.
+		if t := &f.others[i]; t.df <= maxComparedRecords || f.query.exhaustive {
+			for seg := range candidates {
+				candidates[seg].add(t.chunksIn(seg, f.view.segs[seg].seg.Chunks()))
+			}
+		}
+	}
+
+	found := make([][]occurrence, len(candidates))
+	for seg, chunks := range candidates {
+		s := f.view.segs[seg].seg
+		named := s.postingsOfForm(analysis.Form{Term: f.name})
+		for c, ok := chunks.next(0); ok && named.list != nil; c, ok = chunks.next(c + 1) {
+			if f.isAllowed(seg, c) && named.frequency(c) > 0 && f.hasValue(s, s.docOf(c)) {
+				found[seg] = append(found[seg], occurrence{chunk: c, freq: 1})
+			}
+		}
+	}
+	return found
+}
+
+func (f *namedField) hasValue(s *Segment, doc uint32) bool {
+	for field := range s.descs[doc].Load().metadata.All {
+		if !f.names(field.Key) {
+			continue
+		}
+
+		key := [2]string{field.Value, s.docs[doc].language}
+		matches, known := f.valueMatches[key]
+		if !known {
+			matches = len(f.values.Marks(field.Value, s.docs[doc].language)) > 0
+			put(&f.valueMatches, key, matches)
+		}
+		if matches {
+			return true
+		}
+	}
+	return false
+}
+
+// names reports whether the word is in a metadata key that the caller may see.
+func (f *namedField) names(key string) bool {
+	isNamed, known := f.isNamed[key]
+	if !known {
+		isName := func(w analysis.QueryTerm) bool { return fieldNameTerm(w.Word) == f.name }
+		isNamed = !f.view.hidden.Hides(key) && slices.ContainsFunc(analysis.AnalyzeAll(key, nil), isName)
+		put(&f.isNamed, key, isNamed)
+	}
+	return isNamed
+}
