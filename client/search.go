@@ -45,6 +45,11 @@ func Page(offset, size int32) func(*granaryv1.SearchRequest) {
 	}
 }
 
+// Fields is an edit function that requests only some fields of each hit, such as "title" and "metadata.price".
+func Fields(names ...string) func(*granaryv1.SearchRequest) {
+	return func(r *granaryv1.SearchRequest) { r.Fields = append(r.Fields, names...) }
+}
+
 // SortBy is an edit function that requests a results page in the order of fields such as "metadata.price desc".
 func SortBy(fields ...string) func(*granaryv1.SearchRequest) {
 	return func(r *granaryv1.SearchRequest) { r.Sort = append(r.Sort, fields...) }

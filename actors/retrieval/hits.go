@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/analysis"
-	"granary.dev/granary/internal/search/highlight"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -27,27 +25,8 @@ const maxAttempts = 5
 // a newer view contains.
 func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granaryv1.Hit, replacedAny bool, err error) {
 	start := time.Now()
-	refs := make([]storeapi.ChunkRef, 0, len(found))
-	var recordDocs []*kb.Document
-	for _, h := range found {
-		d, replaced := q.liveDocument(h)
-		replacedAny = replacedAny || replaced
-		if d.IsRecord() {
-			recordDocs = append(recordDocs, d)
-		}
-		if d != nil {
-			refs = append(refs, storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal})
-		}
-	}
-	if len(refs) == 0 {
-		return nil, replacedAny, nil
-	}
-	refs = append(refs, q.neighborRefs(refs)...)
-	rows, err := q.loadTexts(ctx, refs)
-	var records map[string]*shownRecord
-	if err == nil {
-		records, err = q.loadRecords(ctx, recordDocs)
-	}
+	wanted := partsFor(q.fields)
+	rows, records, err := q.loadContents(ctx, found, wanted)
 	withoutTexts := err != nil && q.request.GetAllowStale() && ctx.Err() == nil
 	switch {
 	case withoutTexts:
@@ -56,33 +35,61 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 	case err != nil:
 		return nil, false, textsError()
 	}
-	out = make([]*granaryv1.Hit, 0, len(found))
+
 	for _, h := range found {
 		d, replaced := q.liveDocument(h)
 		replacedAny = replacedAny || replaced
 		if d == nil {
 			continue
 		}
-		row, ok := rows[storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}]
-		if !ok && withoutTexts {
-			row = &cachedChunk{Chunk: storeapi.Chunk{Ordinal: h.Ordinal}}
-		} else if !ok {
-			return nil, false, grain.ChangedError() // a response never silently omits a live hit
+
+		// A response never silently omits a part of a live hit. It is missing if it was replaced meanwhile.
+		row, record := rows[storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}], records[d.Live.Blob]
+		isIncomplete := wanted.chunk && row == nil || wanted.record && d.IsRecord() && record == nil
+		if isIncomplete && !withoutTexts {
+			return nil, false, grain.ChangedError()
 		}
-		hit := q.buildHit(h, d, row)
-		if r := records[d.Live.Blob]; r != nil {
-			hit.Record, hit.RecordJson = r.object, r.json
-		} else if d.IsRecord() && !withoutTexts {
-			return nil, false, grain.ChangedError() // its source was replaced meanwhile
+
+		hit := q.buildHit(h, d, wanted)
+		if row != nil {
+			q.addChunk(hit, d, row, wanted)
+			hit.Before, hit.After = q.neighborsOf(h, len(out), d, rows)
 		}
-		hit.Before, hit.After = q.neighborsOf(h, len(out), d, rows)
-		if q.request.GetContextBytes() > 0 {
-			hit.ChunkCount = int32(d.Live.Chunks)
+		if record != nil {
+			hit.Record, hit.RecordJson = record.object, record.json
 		}
-		out = append(out, hit)
+		out = append(out, q.fields.Apply(hit))
 	}
-	q.recordStep("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")
+
+	if len(out) > 0 {
+		q.recordStep("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")
+	}
 	return out, replacedAny, nil
+}
+
+// loadContents returns the chunks and the records of the live hits, as far as they are wanted.
+func (q *Query) loadContents(ctx context.Context, found []search.Hit, wanted hitParts) (rows map[storeapi.ChunkRef]*cachedChunk, records map[string]*shownRecord, err error) {
+	if !wanted.chunk && !wanted.record {
+		return nil, nil, nil
+	}
+
+	var refs []storeapi.ChunkRef
+	var recordDocs []*kb.Document
+	for _, h := range found {
+		d, _ := q.liveDocument(h)
+		if wanted.record && d.IsRecord() {
+			recordDocs = append(recordDocs, d)
+		}
+		if wanted.chunk && d != nil {
+			refs = append(refs, storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal})
+		}
+	}
+
+	if rows, err = q.loadTexts(ctx, append(refs, q.neighborRefs(refs)...)); err != nil {
+		return nil, nil, err
+	}
+	records, err = q.loadRecords(ctx, recordDocs)
+	return rows, records, err
 }
 
 // liveDocument returns the document of a hit if the hit belongs to a committed attempt. replaced reports
@@ -96,57 +103,6 @@ func (q *Query) liveDocument(h search.Hit) (d *kb.Document, replaced bool) {
 		return nil, true
 	}
 	return d, false
-}
-
-// buildHit builds the message of one hit, with highlights and snippet.
-func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granaryv1.Hit {
-	metadata, types := d.VisibleMetadata(q.source.access.Hidden)
-	out := &granaryv1.Hit{
-		Document:      wire.DocumentName(q.target.KB, d.ID),
-		DisplayName:   d.SearchName(&d.Live.Content),
-		Version:       d.Live.Version,
-		Title:         d.Live.Title,
-		Chunk:         int32(row.Ordinal),
-		Text:          row.Text,
-		Score:         h.Score,
-		Headings:      row.Headings,
-		Start:         int64(row.Start),
-		End:           int64(row.End),
-		Page:          int32(row.Page),
-		Figure:        wire.FigureProto(row.Layout),
-		Time:          wire.TimeProto(row.Layout),
-		Links:         wire.LinksProto(row.Layout, row.Text, row.End),
-		Language:      row.Language,
-		MediaType:     d.Live.MediaType,
-		Metadata:      metadata,
-		SourceUrl:     d.Link(),
-		Origin:        d.Origin,
-		TypedMetadata: wire.TypedMetadataProto(metadata, types),
-		Parts: &granaryv1.ScoreParts{
-			Bm25:      h.Parts.BM25,
-			Keyword:   h.Parts.Keyword,
-			Vector:    h.Parts.Cosine,
-			HasVector: h.Parts.HasVector,
-			Document:  h.Parts.Document,
-		},
-	}
-	if out.DocumentTime = wire.Timestamp(q.dateOf(d)); h.Parts.Boost > 0 {
-		out.Parts.Recency = new(h.Parts.Boost)
-	}
-
-	marks, part := row.highlight(q.highlighter)
-	if d.IsRecord() {
-		marks = withoutFieldNames(marks, row)
-	}
-	ranges := make([]granaryv1.Range, len(marks))
-	out.Highlights = make([]*granaryv1.Range, len(marks))
-	for i, r := range marks {
-		ranges[i].Start, ranges[i].End = int32(r.Start), int32(r.End)
-		out.Highlights[i] = &ranges[i]
-	}
-	out.SnippetHtml = highlight.Mark(row.Text, part, marks)
-	out.Sections, out.Restricted = q.sectionsOf(row), d.Rule != ""
-	return out
 }
 
 // loadPassages returns the headings and text of each hit, for phrase matching and reranking. It returns
@@ -210,9 +166,14 @@ func (q *Query) highlightHits(
 	ctx context.Context,
 	res search.Result,
 ) (hits []*granaryv1.Hit, replacedAny bool, err error) {
+	if !partsFor(q.fields).highlights {
+		return q.loadHits(ctx, res.Hits)
+	}
+
 	q.highlighter = res.Highlighter(q.reading.corrections.ForHighlights(q.request.GetQuery()))
 	if q.request.GetAsYouType() {
-		q.highlighter.Prefixes = analysis.UnfinishedWords(q.reading.corrections.FixSlips(q.request.GetQuery()))
+		typed := analysis.UnfinishedWords(q.reading.corrections.FixSlips(q.request.GetQuery()))
+		q.highlighter.Prefixes = append(q.highlighter.Prefixes, typed...)
 	}
 	return q.loadHits(ctx, res.Hits)
 }

@@ -54,6 +54,7 @@ type fixture struct {
 	embeds   int
 	embedded string          // the last query that was embedded
 	settings settings.Config // of the knowledge base
+	fields   []string        // of the request
 	allowed  int             // vector operations left, if config.Meters is the fixture
 }
 
@@ -102,7 +103,7 @@ func (f *fixture) commit(id string, version int64) (attempt string) {
 }
 
 func (f *fixture) trySearch(query string, mode granaryv1.SearchMode) (*granaryv1.SearchResponse, error) {
-	request, err := retrieval.Parse(&granaryv1.SearchRequest{Query: query,
+	request, err := retrieval.Parse(&granaryv1.SearchRequest{Query: query, Fields: f.fields,
 		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, Rerank: proto.Bool(true)}})
 	if err != nil {
 		return nil, err

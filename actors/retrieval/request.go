@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/hitfields"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -34,8 +35,9 @@ type Request struct {
 	Part       *nodev1.SearchPart       // nil: the search stands alone
 	request    *granaryv1.SearchRequest
 	filter     *filter.Filter
-	page       *resultsPage // nil: a plain search
-	keys       []string     // the metadata keys that the request names
+	page       *resultsPage         // nil: a plain search
+	fields     *hitfields.Selection // nil: all
+	keys       []string             // the metadata keys that the request names
 
 	scopeFilter string         // of a scoped token; included in filter
 	tokenFilter *filter.Filter // scopeFilter, parsed
@@ -58,6 +60,9 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	}
 
 	out := Request{Override: override, request: r, filter: parsed}
+	if out.fields, err = hitfields.Parse(r.GetFields()); err != nil {
+		return Request{}, err
+	}
 	if r.GetCountTotal() {
 		if out.page, err = parseResultsPage(r); err != nil {
 			return Request{}, err
@@ -115,6 +120,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	}
 	if q.Part != nil { // the cache key does not cover it, and the coordinator modifies the response
 		q.target.Results, q.counted = nil, q.Part.GetCharged()
+		q.fields = nil // a coordinator of an earlier release passes them on, and needs whole hits
 	}
 	if IsBrowsing(r.request) { // there is nothing to embed, so it costs no vector operation
 		q.target.Config.Mode = settings.ModeKeyword

@@ -62,6 +62,10 @@ type appliedConfig struct {
 // appliedConfig returns the effective configuration for the response. It usually equals that of the
 // previous search.
 func (q *Query) appliedConfig() *granaryv1.EffectiveConfig {
+	if q.fields != nil && !q.request.GetExplain() {
+		return nil // it would be longer than the hits
+	}
+
 	a, config := q.source.index.applied.Load(), q.target.Config
 	if q.target.Log != nil && !q.request.GetExplain() {
 		config.Synonyms = "" // they may be longer than the hits

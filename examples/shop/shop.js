@@ -10,6 +10,7 @@ const facets = [
   { title: "Brand", field: "metadata.brand" },
   { title: "Price", field: "metadata.price", ranges: ["25", "50", "100"] },
 ];
+const cardFields = ["displayName", "metadata.brand", "metadata.category", "metadata.price"];
 const euros = new Intl.NumberFormat("en", { style: "currency", currency: "EUR", trailingZeroDisplay: "stripIfInteger" });
 
 let offset = 0;
@@ -29,6 +30,7 @@ async function search(signal) {
       asYouType: true,
       sort: [choices.get("sort")],
       facets: facets.map(({ field, ranges }) => ({ field, ranges, selected: choices.getAll(field) })),
+      fields: cardFields,
       offset,
       pageSize,
     }),

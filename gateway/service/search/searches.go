@@ -17,6 +17,13 @@ type searches struct{ *base }
 
 // Search implements the service.
 func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	if len(req.GetFields()) > 0 {
+		return s.searchForFields(ctx, req)
+	}
+	return s.searchOrAssemble(ctx, req)
+}
+
+func (s searches) searchOrAssemble(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	if req.GetContextBytes() > 0 {
 		return s.searchWithContext(ctx, req)
 	}
@@ -33,7 +40,6 @@ func (s searches) search(
 		return nil, err
 	}
 
-	pagesChunks := !req.GetCountTotal() && (req.GetPageSize() > 0 || req.GetPageToken() != "")
 	id, err := normalizeTargets(req)
 	switch {
 	case err != nil:
@@ -45,7 +51,7 @@ func (s searches) search(
 		return nil, caller.Unreachable()
 	case usesNewRanking(req) && !s.Allows(kb.FeatureRankingOptions):
 		return nil, kb.UpgradeUnfinished()
-	case len(req.GetKnowledgeBases()) > 0 || pagesChunks:
+	case needsCoordinator(req):
 		return s.searchMany(ctx, coordinate, req)
 	}
 	reply, err := s.AskKnowledgeBase(
@@ -64,6 +70,12 @@ func (s searches) search(
 		return nil, kb.UpgradeUnfinished() // a node of an earlier release ran a plain search instead
 	}
 	return reply.GetSearch(), nil
+}
+
+// needsCoordinator reports whether a search covers several knowledge bases, or pages through chunks.
+func needsCoordinator(req *v1.SearchRequest) bool {
+	pagesChunks := !isResultsPage(req) && (req.GetPageSize() > 0 || req.GetPageToken() != "")
+	return len(req.GetKnowledgeBases()) > 0 || pagesChunks
 }
 
 // isResultsPage reports whether a search sets any field of a results page.

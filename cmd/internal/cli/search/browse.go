@@ -57,7 +57,7 @@ func NewFacetsCmd(a *cmdutil.App) *cobra.Command {
 	req := &granaryv1.ListFacetsRequest{}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
 	cmd.Flags().StringVar(&req.Query, "query", "", "count only the documents that match this search")
-	cmd.Flags().StringVar(&req.ValuePrefix, "prefix", "", "show only values that start with this `text`")
+	cmd.Flags().StringVar(&req.ValuePrefix, "prefix", "", "show only values with a word that starts with this `text`")
 	cmd.Flags().Int32Var(&req.MaxValues, "limit", 10, "maximum number of values per field, up to 1000")
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {

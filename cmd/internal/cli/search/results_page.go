@@ -111,19 +111,32 @@ func (r *resultsFlags) facetFor(req *granaryv1.SearchRequest, field string) *gra
 	return req.GetFacets()[at]
 }
 
-// printResultsPage prints a row for each match, with the metadata that the page is sorted and counted by, and then
-// the facets.
+// printResultsPage prints the total, the matches and the facets.
 func printResultsPage(o *output.Printer, req *granaryv1.SearchRequest, res *granaryv1.SearchResponse) {
 	o.Notef("%s", totalText(res.GetTotal(), req.GetQuery() != ""))
 
-	keys := shownKeys(req)
+	if len(req.GetFields()) > 0 {
+		printFields(o, req.GetFields(), res.GetHits())
+	} else {
+		printMatches(o, shownKeys(req), res.GetHits())
+	}
+
+	if len(res.GetFacets()) > 0 {
+		o.Printf("\n")
+		printFacetValues(o, res.GetFacets(), "--facet-limit")
+		noteBounds(o, res.GetFacets())
+	}
+}
+
+// printMatches prints a row for each hit, with some of its metadata.
+func printMatches(o *output.Printer, keys []string, hits []*granaryv1.Hit) {
 	header := []string{"DOCUMENT", "NAME"}
 	for _, key := range keys {
 		header = append(header, strings.ToUpper(output.OneLine(key)))
 	}
 
 	var rows [][]output.Cell
-	for _, h := range res.GetHits() {
+	for _, h := range hits {
 		row := output.Cells(resource.DocID(h.GetDocument()), hitName(h))
 		for _, key := range keys {
 			row = append(row, output.Cell{Text: output.Dash(h.GetMetadata()[key])})
@@ -131,12 +144,6 @@ func printResultsPage(o *output.Printer, req *granaryv1.SearchRequest, res *gran
 		rows = append(rows, row)
 	}
 	o.List("no hits", header, rows)
-
-	if len(res.GetFacets()) > 0 {
-		o.Printf("\n")
-		printFacetValues(o, res.GetFacets(), "--facet-limit")
-		noteBounds(o, res.GetFacets())
-	}
 }
 
 func totalText(total *granaryv1.Total, hasQuery bool) string {

@@ -43,6 +43,7 @@ processed, go to standard error.`,
   granary search handbook leave --page-size 20
   granary search shop kettle --sort metadata.price --facet metadata.brand --ranges metadata.price=25,50
   granary search shop --select metadata.brand=Norvik --offset 20
+  granary search shop kettle --fields title,metadata.price
   granary search handbook leave --explain
   granary search handbook leave --json | jq -r '.hits[].text'`,
 		Args: cmdutil.MinArgs("KB"),
@@ -68,6 +69,8 @@ processed, go to standard error.`,
 		"return this many hits and a token for the next page, up to 500 in all or 10,000 on results pages")
 	cmd.Flags().StringVar(&req.PageToken, "page-token", "",
 		"continue after the page that printed this `token`; requires --page-size")
+	cmd.Flags().StringSliceVar(&req.Fields, "fields", nil,
+		"return only these `fields` of each hit, such as title,metadata.price, and show them as columns")
 	results := addResultsFlags(cmd.Flags(), req)
 	addVectorFlag(cmd.Flags(), &req.Vector)
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
@@ -120,6 +123,10 @@ func printResults(o *output.Printer, req *granaryv1.SearchRequest, res *granaryv
 		printResultsPage(o, req, res)
 	case len(res.GetHits()) == 0:
 		o.Notef("no hits")
+	case len(req.GetFields()) > 0 && len(res.GetContext()) > 0:
+		printFields(o, req.GetFields(), res.GetContext())
+	case len(req.GetFields()) > 0:
+		printFields(o, req.GetFields(), res.GetHits())
 	case len(res.GetContext()) > 0:
 		printContext(o, res.GetContext())
 	case o.TTY:

@@ -75,6 +75,7 @@ class AsyncGranary:
         facets: Facets = (),
         offset: int | None = None,
         matching: Matching = Matching.UNSPECIFIED,
+        fields: str | Sequence[str] = (),
         neighbours: int = 0,
         context_bytes: int = 0,
         language: str = "",
@@ -120,6 +121,7 @@ class AsyncGranary:
                 facets=facet_requests(facets),
                 offset=offset,
                 matching=matching,
+                fields=[fields] if isinstance(fields, str) else list(fields),
                 as_user=end_user(as_user, as_groups),
             )
         )

@@ -264,6 +264,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
         facets: Facets = (),
         offset: int | None = None,
         matching: v1.Matching = v1.Matching.UNSPECIFIED,
+        fields: str | Sequence[str] = (),
         neighbours: int = 0,
         context_bytes: int = 0,
         language: str = "",
@@ -296,6 +297,8 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
         matching document, with the response's ``total`` and ``facets``. The query may then be empty. ``sort`` is
         such as ``"metadata.price desc"``. A facet is a field, or a ``v1.FacetRequest`` with ranges or selected values.
 
+        ``fields`` returns only these fields of each hit, such as ``["title", "metadata.price"]``, which is faster.
+
         ``as_you_type`` completes the last word, for a search box. ``generation`` searches another index
         version. ``allow_stale`` accepts results that may miss recent changes. ``explain`` adds the query plan,
         and ``trial`` keeps the search out of the analytics.
@@ -326,6 +329,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
                 facets=facet_requests(facets),
                 offset=offset,
                 matching=matching,
+                fields=[fields] if isinstance(fields, str) else list(fields),
                 as_user=end_user(as_user, as_groups),
             )
         )
