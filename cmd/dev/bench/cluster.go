@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -126,13 +125,11 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		return err
 	}
 	b.row("first search of each tenant after a restart", percentiles(cold), "–", "–")
-	capacity, err := mix.saturate(ctx, b.duration/3)
+
+	rate, err := b.warmUp(ctx, mix)
 	if err != nil {
 		return err
 	}
-	b.row("capacity", fmt.Sprintf("%.0f/s with %d requests in flight", capacity, saturation), "–", "–")
-
-	rate := cmp.Or(b.rate, capacity/2)
 	if err := b.measurePaced(ctx, mix, rate, "before a checkpoint"); err != nil {
 		return err
 	}
@@ -140,6 +137,21 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		return err
 	}
 	return b.measurePaced(ctx, mix, rate, "after a checkpoint")
+}
+
+// warmUp leaves documents for the paced loads to delete, and returns their rate. Unless that is given, it reports
+// the capacity.
+func (b *clusterBench) warmUp(ctx context.Context, mix *mixedLoad) (rate float64, err error) {
+	if b.rate > 0 {
+		return b.rate, mix.uploadAhead(ctx)
+	}
+
+	capacity, err := mix.saturate(ctx, b.duration/3)
+	if err != nil {
+		return 0, err
+	}
+	b.row("capacity", fmt.Sprintf("%.0f/s with %d requests in flight", capacity, saturation), "–", "–")
+	return capacity / 2, nil
 }
 
 // measurePaced reports the latency and the cost of requests that arrive at a rate.

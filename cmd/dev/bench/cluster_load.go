@@ -157,14 +157,34 @@ func (l *mixedLoad) saturate(ctx context.Context, duration time.Duration) (float
 		})
 	}
 	workers.Wait()
+	if err := l.awaitUploads(ctx); err != nil {
+		return 0, err
+	}
+	return float64(done.Load()) / time.Since(start).Seconds(), ctx.Err()
+}
+
+// uploadAhead adds so many documents that [mixedLoad.delete] has some to delete from the start.
+func (l *mixedLoad) uploadAhead(ctx context.Context) error {
+	err := inParallel(clusterNodes, 3*saturation, func(i int) error {
+		t := l.tenants[rand.IntN(len(l.tenants))]
+		t.api = t.at(l.fleet.members[i%clusterNodes])
+		return l.upload(ctx, t)
+	})
+	if err != nil {
+		return err
+	}
+	return l.awaitUploads(ctx)
+}
+
+func (l *mixedLoad) awaitUploads(ctx context.Context) error {
 	for range len(l.uploaded) {
 		doc := <-l.uploaded
 		if err := doc.await(ctx); err != nil {
-			return 0, err
+			return err
 		}
 		l.uploaded <- doc
 	}
-	return float64(done.Load()) / time.Since(start).Seconds(), ctx.Err()
+	return nil
 }
 
 // offer runs an open loop with Poisson arrivals, and returns the latencies of each operation.
