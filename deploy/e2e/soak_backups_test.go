@@ -132,8 +132,21 @@ func (b *soakBackups) restore(ledger string) (address string) {
 	b.soak.runAsOperator(address,
 		"backup", "restore", b.last.path, "--master-key-file", keyFile, "--store", store, "--ledger", ledger)
 
-	node := start(t, t.TempDir(), address,
-		"--tier", "unlimited", "--config", configFile, "--store", store, "--gossip", freePort(t), "--actors", freePort(t))
+	node := start(
+		t,
+		t.TempDir(),
+		address,
+		"--tier",
+		"unlimited",
+		"--config",
+		configFile,
+		"--store",
+		store,
+		"--gossip",
+		freePort(t),
+		"--actors",
+		freePort(t),
+	)
 	t.Cleanup(node.kill)
 	return address
 }

@@ -100,7 +100,10 @@ func (c *churn) replace(ctx context.Context, series *churnSeries) error {
 
 	oldest.removing = time.Now()
 	if err := oldest.remove(ctx); err != nil {
-		c.items = slices.DeleteFunc(c.items, func(item *churnItem) bool { return item == oldest }) // its state is unknown
+		c.items = slices.DeleteFunc(
+			c.items,
+			func(item *churnItem) bool { return item == oldest },
+		) // its state is unknown
 		return fmt.Errorf("remove %s: %w", oldest.id, err)
 	}
 	oldest.removed = time.Now()

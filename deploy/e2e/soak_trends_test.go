@@ -212,7 +212,11 @@ func (t *trends) report() {
 		}
 	}
 	must(t.soak.t, table.Flush())
-	t.soak.t.Logf("medians of each %v; n1 is never restarted, and n4 is the worker:\n%s", *soakDuration/trendPeriods, &out)
+	t.soak.t.Logf(
+		"medians of each %v; n1 is never restarted, and n4 is the worker:\n%s",
+		*soakDuration/trendPeriods,
+		&out,
+	)
 
 	for _, name := range []string{"n1: goroutines", "all tables: kB"} {
 		if figure := t.byName[name]; figure == nil || figure.median(trendPeriods-1) == 0 {
