@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -295,6 +296,39 @@ func TestNewLimitIsEnforcedWhenTheUpdateReturns_B4(t *testing.T) {
 		env.restart()
 		if _, err := c.add("d3", page("gamma", 1)); !apierror.Is(err, apierror.ReasonDocumentLimit) {
 			t.Errorf("after a restart: %v", err)
+		}
+	})
+}
+
+// B1: a tenant that rotates its keys does not keep a counter for each key that it ever had.
+func TestRevokedKeysLeaveNoCounters_B1(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		asAdmin := func(call *nodev1.TenantCall) {
+			if _, err := env.tenantAs(call, &nodev1.Grant{Role: "admin"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		createAndUse := func(id string) {
+			asAdmin(createKey(id, time.Time{}, &granaryv1.AccessGrant{Role: "viewer"}))
+			report := &nodev1.ReportKeyUse{Uses: []*nodev1.KeyUse{{KeyId: id, Time: timestamppb.Now()}}}
+			env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: report}})
+		}
+
+		createAndUse("kept")
+		createAndUse("old")
+		revoke := &granaryv1.RevokeApiKeyRequest{Name: "apiKeys/old"}
+		asAdmin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: revoke}})
+		env.restart()
+		createAndUse("new")
+
+		counters, err := env.store.Counters(t.Context(), storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
+		stored := make(map[string]bool)
+		for _, c := range counters {
+			stored[c.Name] = true
+		}
+		if err != nil || stored["key/old"] || !stored["key/kept"] || !stored["key/new"] {
+			t.Errorf("counters: %v, %v", counters, err)
 		}
 	})
 }

@@ -126,7 +126,19 @@ func (g *tenantGrain) reportKeyUse(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 		g.answer(c, doneReply())
 		return
 	}
-	g.commitCounters(c, doneReply(), set)
+	g.commitCounters(c, doneReply(), set, g.forgetRevokedKeys()...)
+}
+
+// forgetRevokedKeys drops the last uses of keys that no longer exist, and returns the names of their counters.
+// Keys end in several ways, but only a report adds counters, so cleaning up there bounds them.
+func (g *tenantGrain) forgetRevokedKeys() (counters []string) {
+	for id := range g.keyUses {
+		if _, exists := g.tenant.Key(id); !exists {
+			delete(g.keyUses, id)
+			counters = append(counters, lastUsedCounter(id))
+		}
+	}
+	return counters
 }
 
 // parseKeyUses reads the last use of each API key from the counters.
