@@ -70,7 +70,7 @@ type expansion struct {
 	indexTerms map[string][]string      // see [Result.Expansions]
 	prefixes   []string                 // see [Result.Prefixes]
 	halves     map[string][][2]wordTerm // of the words that are compounds of two others; only for counting
-	unverified bool                     // there were too many texts to read for an alternative of several words
+	unverified bool                     // there were too many texts to read for an alternative
 }
 
 // expander is the stage that turns the text of a query into an [expansion].

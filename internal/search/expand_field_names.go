@@ -78,8 +78,12 @@ func (e *expander) newNamedField(word string, others []wordTerm) *namedField {
 	return &namedField{expander: e, name: fieldNameTerm(word), others: others, values: values}
 }
 
-// maxComparedRecords bounds the records whose fields a plain search compares for one word of the query.
-const maxComparedRecords = 4096
+const (
+	// maxComparedRecords bounds the records whose fields a plain search compares for one word of the query.
+	maxComparedRecords = 4096
+	// maxComparedValues bounds the different values that any search compares for one name.
+	maxComparedValues = 20_000
+)
 
 // match returns the allowed chunks of those records, by segment.
 func (f *namedField) match() [][]occurrence {
@@ -114,7 +118,9 @@ func (f *namedField) hasValue(s *Segment, doc uint32) bool {
 
 		key := [2]string{field.Value, s.docs[doc].language}
 		matches, known := f.valueMatches[key]
-		if !known {
+		if !known && len(f.valueMatches) == maxComparedValues {
+			f.unverified = true
+		} else if !known {
 			matches = len(f.values.Marks(field.Value, s.docs[doc].language)) > 0
 			put(&f.valueMatches, key, matches)
 		}

@@ -17,8 +17,8 @@ const (
 	minVerifiedShare   = 0.1 // of the texts that were read, for the others to match at all
 
 	// A search that counts its matches reads more, and first compares the titles, which are in memory.
-	maxCountedTexts  = 1000   // per search
-	maxCountedTitles = 20_000 // per phrase
+	maxCountedTexts  = 1000 // per search
+	maxCountedTitles = 5000 // per phrase
 )
 
 // verifiedPhrase has the allowed chunks with all words of a phrase, by segment.

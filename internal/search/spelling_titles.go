@@ -77,7 +77,29 @@ func (sp *speller) wordOfTitles(before, word string) string {
 	if isFarFetched || sp.isSameWord(word, best) {
 		return ""
 	}
-	return best
+	return sp.withAccents(best)
+}
+
+// withAccents returns a word of a title's key as a visible document spells it.
+func (sp *speller) withAccents(word string) string {
+	if word == "" {
+		return ""
+	}
+
+	spellings := sp.wordsOfSegments(func(seg int) (found []string) {
+		d := &sp.view.segs[seg].seg.terms
+		for at := range d.spellingsWithPrefix(word) {
+			spelling := string(d.term(at)[1:])
+			if analysis.FoldPrefix(spelling) == word && sp.isSpellingVisible(seg, d.list(at)) {
+				found = append(found, spelling)
+			}
+		}
+		return found
+	})
+	if len(spellings) == 0 {
+		return word
+	}
+	return slices.Min(spellings)
 }
 
 // isMeant reports whether a word with few literal matches has another use in the search.
