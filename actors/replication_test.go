@@ -358,7 +358,13 @@ func TestAReplicaCopiesTheOwnersRescoringVectors_A11(t *testing.T) {
 	t.Parallel()
 	rescore := func(c *actors.Config) { c.Rescorer = fakeRescorer{c.Embedder.(fakeEmbedder).f} }
 	withReplica(t, rescore, func(t *testing.T, _, b *peer) {
-		time.Sleep(20 * time.Second)
+		goOn := b.faults.stall("Chunks")
+		if time.Sleep(5 * time.Second); !b.kb("two").usedRescorer("alpha") {
+			t.Error("the replica answered before it had the vectors")
+		}
+
+		goOn()
+		time.Sleep(time.Minute)
 		b.onReplica(func(c *client) {
 			if used := c.usedRescorer("alpha"); !used || b.faults.count("second") > 0 {
 				t.Errorf("rescored: %v; the replica embedded %d passages", used, b.faults.count("second"))

@@ -54,7 +54,6 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		ReindexModel:    g.work.rebuilder.impliedModel(nil),
 		Labels:          g.kb.Labels(),
 		History:         historyProto(g.kb),
-		ReplicaCount:    int32(g.kb.Replicas()),
 	}
 	s.addAssistant(out.GetEffectiveConfig())
 	s.addFigures(out.GetEffectiveConfig())
@@ -78,7 +77,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	} else {
 		out.FailedConnectors = g.kb.Connectors.Failed() // a run can fail over a hidden document
 		out.Throughput = g.work.runner.throughput()
-		out.Replicas = g.work.replicator.describe()
+		out.ReplicaCount, out.Replicas = int32(g.kb.Replicas()), g.work.replicator.describe()
 	}
 	return out
 }

@@ -170,7 +170,8 @@ func (r *replica) receiveHeartbeat(h *nodev1.ReplicaHeartbeat) *nodev1.ReplicaRe
 	m := r.mirror
 	if m != nil {
 		m.announce(h.GetCommitted())
-		m.copyRescoringVectors(h)
+		m.rescoring.announced = h.GetRescoringVersion()
+		m.rescoring.update(m)
 		m.describe(report)
 	}
 	if r.mirror == nil {

@@ -40,8 +40,7 @@ type mirror struct {
 	isUpdating bool
 	stall      stall
 
-	rescoringVersion int64 // that was copied from the owner
-	isCopying        bool
+	rescoring rescoringCopy
 }
 
 // stall is a revision whose chunks were found missing.
@@ -197,6 +196,9 @@ func (m *mirror) finishUpdate(target, reached int64, err error) {
 	case err == nil:
 		m.applied, m.isCurrent = reached, reached == target
 		m.replica.reads.serve()
+		if m.applied == m.announced.GetRevision() {
+			m.rescoring.update(m)
+		}
 	case grain.IsTransient(err), errors.Is(err, kbindex.ErrRowsMissing) && !m.stall.hasLasted(target):
 		if m.announced.GetRevision() == target {
 			return // the next heartbeat retries
@@ -232,28 +234,4 @@ func (m *mirror) describe(report *nodev1.ReplicaReport) {
 	if !m.index.HasModel() {
 		report.State = granaryv1.ReplicaState_REPLICA_STATE_FAILED
 	}
-}
-
-// copyRescoringVectors starts a pass if the owner has new vectors, and the replica has all their documents.
-func (m *mirror) copyRescoringVectors(h *nodev1.ReplicaHeartbeat) {
-	version := h.GetRescoringVersion()
-	if version == 0 || version == m.rescoringVersion || m.isCopying || !m.isCurrent {
-		return
-	}
-
-	m.isCopying = true
-	go func() {
-		began := time.Now()
-		err := m.index.CopyRescoringVectors(m.ctx)
-
-		// A pass visits all documents, and the owner's backfill may go on for hours.
-		const pauseFactor = 10
-		_ = grain.Sleep(m.ctx, max(time.Second, pauseFactor*time.Since(began))) // post checks the context
-
-		m.post(func() {
-			if m.isCopying = false; err == nil {
-				m.rescoringVersion = version
-			}
-		})
-	}()
 }

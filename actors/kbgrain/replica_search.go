@@ -21,7 +21,7 @@ func (r *replica) search(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	mirror, owner := r.mirror, r.reads.latest
 	g := mirror.rules
 
-	canServe := g.servingModel() == owner.GetModel() && mirror.index.HasModel()
+	canServe := g.servingModel() == owner.GetModel() && mirror.index.HasModel() && !mirror.rescoring.isBehind()
 	if !canServe || m.GetSearch().GetMinRevision() > mirror.applied {
 		c.Reply(nil, declinedError())
 		return

@@ -38,13 +38,19 @@ func (r *replicator) committedPosition() *nodev1.JournalPosition {
 
 // update starts or stops replicas, and tells them what is committed.
 func (r *replicator) update() {
-	count := r.replicaCount()
-	if r.set == nil && count > 0 {
-		r.set = r.cfg.Replication.NewSet(r.ID(), r.index.RescoringVersion)
+	if r.set == nil && r.replicaCount() > 0 {
+		r.set = r.cfg.Replication.NewSet(r.ID())
 		r.index.Load() // a large index then keeps the replicas running while it is idle
 	}
+	r.announce()
+}
+
+func (r *replicator) announce() {
 	if r.set != nil {
-		r.set.Update(count, r.committedPosition())
+		r.set.Update(r.replicaCount(), &nodev1.ReplicaHeartbeat{
+			Committed:        r.committedPosition(),
+			RescoringVersion: r.index.RescoringVersion(),
+		})
 	}
 }
 
@@ -63,7 +69,10 @@ func (r *replicator) describe() []*granaryv1.Replica {
 	if r.set == nil {
 		return nil
 	}
-	return r.set.Describe()
+
+	// The reply to a lower count is written before its commit stops the others.
+	all := r.set.Describe()
+	return all[:min(len(all), r.replicaCount())]
 }
 
 // whenApplied calls next once no replica holds what was deleted up to a committed revision.
@@ -122,7 +131,10 @@ func (r *replicator) close() {
 func (r *replicator) review(count int, d *decision) error {
 	limit := r.cfg.Replication.MaxReplicas
 	switch {
-	case count <= r.kb.Replicas():
+	case count == 0:
+		return nil
+	case count > limit && count <= r.kb.Replicas(): // a client that sends all fields again must not fail
+		d.warn("the operator has lowered the limit of replicas to %d, so no more than that run", limit)
 		return nil
 	case !r.cfg.Allows(kb.FeatureReplicas):
 		return kb.UpgradeUnfinished()

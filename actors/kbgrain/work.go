@@ -183,6 +183,8 @@ func (h indexHost) WakeAt(t time.Time) { h.w.tasks.wakeAt(t) }
 func (h indexHost) Ingesting() bool    { return h.w.runner.running() > 0 }
 func (h indexHost) Erasing() bool      { return h.w.eraser.isErasing() }
 
+func (h indexHost) RescoringVectorsChanged() { h.w.replicator.announce() }
+
 const (
 	taskTimeout = 5 * time.Minute
 	taskRetry   = 5 * time.Second

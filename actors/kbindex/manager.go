@@ -2,7 +2,6 @@ package kbindex
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -55,6 +54,8 @@ type Host interface {
 	Ingesting() bool
 	// Erasing reports whether documents are being erased.
 	Erasing() bool
+	// RescoringVectorsChanged says that the serving index has got vectors without a commit.
+	RescoringVectorsChanged()
 }
 
 // Manager owns the indexes of one knowledge base while it is in use.
@@ -75,7 +76,7 @@ type Manager struct {
 	overlays  []*overlayIndex  // oldest first
 	snapshots snapshotState
 
-	rescoringVersion atomic.Int64
+	rescoringVersion int64
 }
 
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].

@@ -19,13 +19,14 @@ import (
 // rescoringBatch is how many chunks one request names. Their vectors take about 1.5 MB.
 const rescoringBatch = 1024
 
-// RescoringVersion changes when the serving index gets rescoring vectors, and is 0 until then. It is safe on any goroutine.
-func (m *Manager) RescoringVersion() int64 { return m.rescoringVersion.Load() }
+// RescoringVersion changes when the serving index gets rescoring vectors, and is 0 until then.
+func (m *Manager) RescoringVersion() int64 { return m.rescoringVersion }
 
 // noteRescoringVectors starts a new version. It is random, so that it differs from those of earlier owners too.
 func (m *Manager) noteRescoringVectors() {
 	if m.serving.engine.View().UsesRescoringModel() {
-		m.rescoringVersion.Store(rand.Int64())
+		m.rescoringVersion = rand.Int64()
+		m.host.RescoringVectorsChanged()
 	}
 }
 

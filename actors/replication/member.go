@@ -98,7 +98,7 @@ func (m *member) nextControl() *nodev1.ReplicaControl {
 	if !m.isWanted() {
 		return stopControl()
 	}
-	return heartbeatControl(&nodev1.ReplicaHeartbeat{Committed: s.committed, RescoringVersion: s.rescoringVersion()})
+	return heartbeatControl(s.heartbeat)
 }
 
 // record takes the outcome of a call, and reports whether the member has left the set.
@@ -137,7 +137,7 @@ func (m *member) hasExpired() bool {
 // noteLag starts a new measurement once the replica has reached the awaited revision. Under steady writes it is always a
 // little behind, which must not add up.
 func (m *member) noteLag() {
-	applied, committed := m.report.GetRevision(), m.set.committed.GetRevision()
+	applied, committed := m.report.GetRevision(), m.set.heartbeat.GetCommitted().GetRevision()
 	switch {
 	case applied >= committed:
 		m.awaited, m.awaitedFrom = 0, time.Time{}
@@ -161,7 +161,7 @@ func (m *member) describe() *granaryv1.Replica {
 		IndexBytes:  m.report.GetIndexBytes(),
 	}
 	if m.report != nil && !m.awaitedFrom.IsZero() {
-		out.LagRevisions = m.set.committed.GetRevision() - m.report.GetRevision()
+		out.LagRevisions = m.set.heartbeat.GetCommitted().GetRevision() - m.report.GetRevision()
 		out.Lag = durationpb.New(time.Since(m.awaitedFrom).Round(time.Millisecond))
 	}
 	return out

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -18,15 +20,14 @@ var errDismissed = errors.New("the replicas are dismissed")
 // Set is the owner's side of replication. It chooses the nodes, tells them about commits, and tracks their progress. It
 // runs off the mailbox, so that heartbeats do not keep a knowledge base from becoming idle. It is safe for concurrent use.
 type Set struct {
-	cfg              *Config
-	id               storeapi.Identity
-	rescoringVersion func() int64
-	ctx              context.Context
-	cancel           context.CancelCauseFunc
+	cfg    *Config
+	id     storeapi.Identity
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 
 	mu        sync.Mutex
 	count     int
-	committed *nodev1.JournalPosition
+	heartbeat *nodev1.ReplicaHeartbeat
 	view      int64              // under which wanted was chosen
 	wanted    []string           // replaced, never modified
 	members   map[string]*member // the wanted nodes, and those that may still have a replica
@@ -39,10 +40,9 @@ type waiter struct {
 	notify   func()
 }
 
-// NewSet returns a set without replicas. rescoringVersion is sent with each heartbeat. End the set with [Set.Close] or
-// [Set.Dismiss].
-func (c *Config) NewSet(id storeapi.Identity, rescoringVersion func() int64) *Set {
-	s := &Set{cfg: c, id: id, rescoringVersion: rescoringVersion, members: make(map[string]*member)}
+// NewSet returns a set without replicas. End it with [Set.Close] or [Set.Dismiss].
+func (c *Config) NewSet(id storeapi.Identity) *Set {
+	s := &Set{cfg: c, id: id, members: make(map[string]*member)}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 
 	c.sets.Store(s, nil)
@@ -56,13 +56,13 @@ func (s *Set) Close() { s.cancel(nil) }
 // Dismiss is [Set.Close] for a knowledge base that is unloaded. It also stops the replicas.
 func (s *Set) Dismiss() { s.cancel(errDismissed) }
 
-// Update sets the number of replicas, and the position that they should reach.
-func (s *Set) Update(count int, committed *nodev1.JournalPosition) {
+// Update sets the number of replicas, and what they should catch up with.
+func (s *Set) Update(count int, h *nodev1.ReplicaHeartbeat) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	isNewer := committed.GetRevision() > s.committed.GetRevision()
-	s.committed = committed
+	isNewer := !proto.Equal(h, s.heartbeat)
+	s.heartbeat = h
 	if count != s.count {
 		s.count, s.view = count, 0
 	}

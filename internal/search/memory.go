@@ -133,6 +133,7 @@ func (m *Memory) add(bytes int64) {
 type indexUsage struct {
 	index          weak.Pointer[Index]
 	owner          Owner
+	created        time.Time
 	held           atomic.Int64
 	needed         atomic.Int64 // the part of held that cannot be spilled
 	chunks         atomic.Int64
@@ -143,7 +144,7 @@ type indexUsage struct {
 func (m *Memory) register(x *Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.usage = &indexUsage{index: weak.Make(x), owner: x.options.Owner}
+	x.usage = &indexUsage{index: weak.Make(x), owner: x.options.Owner, created: time.Now()}
 	x.Touch()
 	m.mu.Lock()
 	m.indexes[x.usage] = struct{}{}

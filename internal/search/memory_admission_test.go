@@ -109,7 +109,7 @@ func TestA11_ReplicasGiveWayToOwners(t *testing.T) {
 		began := time.Now()
 		r.load("initech/own", 30)
 		r.reclaim(t.Context())
-		r.wantEvicted("acme/replica")
+		r.wantEvicted("globex/replica")
 		if waited := time.Since(began); waited > time.Millisecond || r.Stats().Reloads > 0 {
 			t.Errorf("the owner waited %v; %+v", waited, r.Stats())
 		}

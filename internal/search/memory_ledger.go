@@ -206,5 +206,12 @@ func (m *Memory) Usage() map[Owner]OwnerUsage {
 		}
 		usage[owner] = u
 	}
+
+	for _, r := range m.residents() {
+		if u := usage[r.usage.owner]; r.isReplica() {
+			u.Held += r.usage.held.Load()
+			usage[r.usage.owner] = u
+		}
+	}
 	return usage
 }

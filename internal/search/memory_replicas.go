@@ -36,6 +36,9 @@ func (m *Memory) reclaimReplicas(ctx context.Context, oldestFirst []resident) bo
 		}
 	}
 
+	// The newest goes first. Otherwise one whose size was underestimated would displace another at each of its retries.
+	slices.SortFunc(replicas, func(a, b resident) int { return b.usage.created.Compare(a.usage.created) })
+
 	excess := m.excess()
 	for _, r := range replicas {
 		if excess > 0 {

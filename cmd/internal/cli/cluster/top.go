@@ -36,8 +36,8 @@ func newTopCmd(a *cmdutil.App) *cobra.Command {
 		Long: `Shows the index memory of each node, and the 20 largest knowledge bases. It works on a single server
 too. CORES is an average over the last 15 to 30 seconds. WORKING SET is the memory that the indexes
 which were used in the last minute need, including evicted ones. RELOADS counts how often in that
-minute an index was loaded again or refused for lack of memory. Replicas, if there are any, follow with
-their state and their lag.`,
+minute an index was loaded again or refused for lack of memory. Replicas count in neither. If there are
+any, a third table has their state and their lag.`,
 		Example: `  granary cluster top
   granary cluster top --sort memory
   granary cluster top --json | jq '.nodes[].resources'`,
@@ -93,7 +93,11 @@ func printLargest(o *output.Printer, nodes []*granaryv1.MappedNode, size func(ho
 	var all []hostedBase
 	for _, n := range nodes {
 		for _, k := range n.GetResources().GetKnowledgeBases() {
-			all = append(all, hostedBase{k, resource.NodeID(n.GetNode().GetName())})
+			node := resource.NodeID(n.GetNode().GetName())
+			if isReplica(nodes, k, n.GetNode().GetName()) {
+				node += " (replica)"
+			}
+			all = append(all, hostedBase{k, node})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b hostedBase) int { return cmp.Compare(size(b), size(a)) })
@@ -110,6 +114,18 @@ func printLargest(o *output.Printer, nodes []*granaryv1.MappedNode, size func(ho
 		))
 	}
 	o.Section([]string{"KNOWLEDGE BASE", "NODE", "CORES", "INDEX", "WORKING SET", "RELOADS"}, rows)
+}
+
+// isReplica reports whether a node has a replica of a knowledge base.
+func isReplica(owners []*granaryv1.MappedNode, k *granaryv1.KnowledgeBaseResources, node string) bool {
+	for _, owner := range owners {
+		for _, set := range owner.GetResources().GetReplicaSets() {
+			if set.GetTenant() == k.GetTenant() && set.GetKnowledgeBase() == k.GetKnowledgeBase() {
+				return slices.ContainsFunc(set.GetReplicas(), func(r *granaryv1.Replica) bool { return r.GetNode() == node })
+			}
+		}
+	}
+	return false
 }
 
 func printReplicas(o *output.Printer, nodes []*granaryv1.MappedNode) {

@@ -26,8 +26,8 @@ func replicasText(k *granaryv1.KnowledgeBase) string {
 		running = append(running, text)
 	}
 
-	if len(running) == 0 {
-		return fmt.Sprint(k.GetReplicaCount())
+	if missing := int(k.GetReplicaCount()) - len(running); missing > 0 {
+		running = append(running, fmt.Sprintf("%d not started", missing))
 	}
 	return fmt.Sprintf("%d (%s)", k.GetReplicaCount(), strings.Join(running, "; "))
 }
