@@ -283,5 +283,6 @@ func (g *Grains) Waker() *grain.Waker { return g.waker }
 func (g *Grains) Wait(ctx context.Context) error {
 	err := g.pipeline.Runs.Wait(ctx, nil)
 	g.permits.Close()
+	g.kbs.AwaitReplicas()
 	return err
 }

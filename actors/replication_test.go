@@ -237,6 +237,45 @@ func TestAnErasureReceiptWaitsForTheReplicaOrItsLease_A11(t *testing.T) {
 	})
 }
 
+func TestAStuckReplicaDelaysOnlyReceiptsAndNotForever_A11(t *testing.T) {
+	t.Parallel()
+	withReplica(t, nil, func(t *testing.T, a, b *peer) {
+		c := a.kb("two")
+		b.faults.on("Events", refuseAll)
+		for _, id := range []string{"alpha", "beta"} {
+			purges := a.faults.count("PurgeDeleted")
+			c.do(c.remove(id))
+			if time.Sleep(5 * time.Second); a.faults.count("PurgeDeleted") == purges || a.grains.Stats().ErasedDocuments > 0 {
+				t.Errorf("%s is still in the store, or has its receipt", id)
+			}
+		}
+
+		if time.Sleep(time.Minute); a.grains.Stats().ErasedDocuments != 2 {
+			t.Errorf("%d receipts", a.grains.Stats().ErasedDocuments)
+		}
+	})
+}
+
+func TestAReceiptWaitsForTheReplicaOfAnEarlierActivation_A11(t *testing.T) {
+	t.Parallel()
+	withReplica(t, nil, func(t *testing.T, a, b *peer) {
+		a.faults.on("AskReplica", refuseAll)
+		b.faults.on("ReadIndex", refuseAll)
+		c := a.kb("two")
+		c.do(c.deleteKB())
+		a.host.kill()
+		_, _ = c.describe() // resumes the erasure
+
+		if time.Sleep(10 * time.Second); a.grains.Stats().ErasedKnowledgeBases > 0 {
+			t.Fatal("the receipt did not wait")
+		}
+		a.faults.on("AskReplica", nil)
+		if time.Sleep(5 * time.Second); a.grains.Stats().ErasedKnowledgeBases != 1 || b.hasReplica() {
+			t.Error("the replica was not stopped, or there is no receipt")
+		}
+	})
+}
+
 func TestTheNextOwnerAdoptsTheReplica_A11_E5(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(a *peer){

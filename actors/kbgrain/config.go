@@ -65,8 +65,9 @@ type Config struct {
 	Paused        func() bool           // reports whether scheduled syncs are on hold
 	OnInitialLoad func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 
-	counts    counts
-	handovers sync.Map // storeapi.Identity → *kbindex.Handover, while its replica is being started
+	counts      counts
+	replicaWork sync.WaitGroup
+	handovers   sync.Map // storeapi.Identity → *kbindex.Handover, while its replica is being started
 }
 
 // counts are the counters of a node's knowledge bases.
@@ -94,6 +95,9 @@ func newGrain(cfg *Config, id storeapi.Identity) *kbGrain {
 	g.Init(cfg.Config, id, g)
 	return g
 }
+
+// AwaitReplicas waits for the goroutines of replicas that have stopped. Their work is cancelled, so that is brief.
+func (c *Config) AwaitReplicas() { c.replicaWork.Wait() }
 
 // Stats reads the counters.
 func (c *Config) Stats() Stats {

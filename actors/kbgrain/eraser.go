@@ -284,6 +284,10 @@ func (e *eraser) awaitReplicas(batch []deletion) {
 		revision = max(revision, d.Deletion().Seq)
 	}
 	e.replicas.whenApplied(revision, func() { e.finishBatch(batch) })
+
+	// Only the receipts wait. A replica that is loading must not keep later documents in the store.
+	e.erasing = false
+	e.startBatch()
 }
 
 // finishBatch commits the end of the erased documents together with their receipts.
@@ -309,8 +313,6 @@ func (e *eraser) finishBatch(batch []deletion) {
 			}
 		})
 	}
-	e.erasing = false
-	e.startBatch()
 }
 
 // citedNames returns the names by which an answer can cite some documents.

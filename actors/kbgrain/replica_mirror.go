@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// maxStall is how long the chunks of a document may be missing without a commit that explains it.
+// maxStall is how long updates may fail before the replica is unloaded. Erasure receipts wait for it meanwhile.
 const maxStall = 30 * time.Second
 
 // mirror is one load of a replica's state and index, and keeps them current. Its methods run on the replica's mailbox,
@@ -38,15 +38,9 @@ type mirror struct {
 	// the owner knows, and a search must not see a write that a later search on the owner would miss.
 	isCurrent  bool
 	isUpdating bool
-	stall      stall
+	failedAt   time.Time // the first failure since the last success
 
 	rescoring rescoringCopy
-}
-
-// stall is a revision whose chunks were found missing.
-type stall struct {
-	revision int64
-	since    time.Time
 }
 
 // followedState is a state together with its index.
@@ -64,7 +58,8 @@ func startMirror(r *replica, revision int64) *mirror {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.follower = m.rules.Follow()
 
-	go m.load(r.isWanted(), r.isPreloading(), r.cfg.takeHandover(r.id))
+	isWanted, isPreload, previous := r.isWanted(), r.isPreloading(), r.cfg.takeHandover(r.id)
+	r.cfg.replicaWork.Go(func() { m.load(isWanted, isPreload, previous) })
 	return m
 }
 
@@ -153,11 +148,11 @@ func (m *mirror) catchUp() {
 	}
 
 	m.isUpdating, m.isCurrent = true, false
-	go func() {
+	m.replica.cfg.replicaWork.Go(func() {
 		reached, err := grain.Guard(m.replica.log, "replica update", func() (int64, error) { return m.update(target) })
 		m.follower.Unlock()
 		m.post(func() { m.finishUpdate(target.GetRevision(), reached, err) })
-	}()
+	})
 }
 
 // tryLock locks the state. It fails if an activation on this node is taking it over.
@@ -192,14 +187,18 @@ func (m *mirror) update(target *nodev1.JournalPosition) (int64, error) {
 
 func (m *mirror) finishUpdate(target, reached int64, err error) {
 	m.isUpdating = false
+	m.failedAt = cmp.Or(m.failedAt, time.Now())
+	mayPass := grain.IsTransient(err) || errors.Is(err, kbindex.ErrRowsMissing)
+
 	switch {
 	case err == nil:
+		m.failedAt = time.Time{}
 		m.applied, m.isCurrent = reached, reached == target
 		m.replica.reads.serve()
 		if m.applied == m.announced.GetRevision() {
 			m.rescoring.update(m)
 		}
-	case grain.IsTransient(err), errors.Is(err, kbindex.ErrRowsMissing) && !m.stall.hasLasted(target):
+	case mayPass && time.Since(m.failedAt) < maxStall:
 		if m.announced.GetRevision() == target {
 			return // the next heartbeat retries
 		}
@@ -207,14 +206,6 @@ func (m *mirror) finishUpdate(target, reached int64, err error) {
 		m.replica.fail(err)
 	}
 	m.catchUp()
-}
-
-// hasLasted records a failure at a revision, and reports whether they have gone on for maxStall.
-func (s *stall) hasLasted(revision int64) bool {
-	if s.revision != revision {
-		*s = stall{revision, time.Now()}
-	}
-	return time.Since(s.since) > maxStall
 }
 
 // describe fills in a report. It fails the replica if its index has become unusable.

@@ -72,7 +72,7 @@ func (x *readIndexer) askOwner() {
 		known = r.mirror.announced.GetRevision()
 	}
 
-	go func() {
+	r.cfg.replicaWork.Go(func() {
 		result := x.send(request)
 		r.post(func() {
 			x.isAsking = false
@@ -81,7 +81,7 @@ func (x *readIndexer) askOwner() {
 				x.askOwner()
 			}
 		})
-	}()
+	})
 }
 
 // takeRequest returns the next request, which takes the records of the answered searches along.
@@ -195,6 +195,7 @@ func (x *readIndexer) record(uid string, s *nodev1.LoggedSearch) {
 // flush sends the last records of a replica that stops.
 func (x *readIndexer) flush() {
 	if len(x.log) > 0 {
-		go x.send(x.takeRequest())
+		request := x.takeRequest()
+		x.replica.cfg.replicaWork.Go(func() { x.send(request) })
 	}
 }

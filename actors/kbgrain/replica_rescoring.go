@@ -27,11 +27,11 @@ func (c *rescoringCopy) update(m *mirror) {
 
 	c.isRunning = true
 	version, began := c.announced, time.Now()
-	go func() {
+	m.replica.cfg.replicaWork.Go(func() {
 		err := m.index.CopyRescoringVectors(m.ctx)
 		m.post(func() {
 			c.isRunning, c.attempted, c.hasFailed = false, version, err != nil
 			c.notBefore = time.Now().Add(min(rescoringPause*time.Since(began), time.Minute))
 		})
-	}()
+	})
 }

@@ -77,6 +77,10 @@ func (r *replicator) describe() []*granaryv1.Replica {
 
 // whenApplied calls next once no replica holds what was deleted up to a committed revision.
 func (r *replicator) whenApplied(revision int64, next func()) {
+	// A deleted knowledge base starts no replicas, but those of an earlier owner may still run.
+	if r.set == nil && !r.cfg.SingleNode && r.kb.Replicas() > 0 && r.replicaCount() == 0 {
+		r.set = r.cfg.Replication.NewSet(r.ID())
+	}
 	if r.update(); r.set == nil {
 		next()
 		return
@@ -107,10 +111,10 @@ func (r *replicator) becomeReplica() {
 	}
 
 	cfg.handovers.Store(id, index)
-	go func() {
+	cfg.replicaWork.Go(func() {
 		cfg.Replication.StartHere(id, committed)
 		cfg.takeHandover(id).Close()
-	}()
+	})
 }
 
 // takeHandover returns the index that this node has kept as the previous owner, or nil.

@@ -1,6 +1,7 @@
 package kbgrain
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -34,6 +35,9 @@ type searchCall struct {
 	stale bool // ownership is unconfirmed, and the request allows that
 	// expiredBy is when the search began. It does not wait for later expiries, which may never stop.
 	expiredBy time.Time
+
+	watchesLoad bool // see tryReplicas
+	loadErr     error
 
 	request retrieval.Request // set by parse
 	target  retrieval.Target  // filled in from resolveConfig on
@@ -265,9 +269,16 @@ func (s *searchCall) tryReplicas() bool {
 	if s.stale || !w.index.Loading() || !g.cfg.Indexes.IsLarge(g.kb) || !replication.MayServe(s.msg) {
 		return true
 	}
-	nodes, _ := w.replicator.nodes()
-	if len(nodes) == 0 {
+	wanted, serving := w.replicator.nodes()
+	if len(wanted) == 0 {
 		return true
+	}
+	nodes := serving[min(1, len(serving)):] // without this one
+
+	// A failed load fails all its searches. Otherwise each would start another.
+	if !s.watchesLoad {
+		s.watchesLoad = true
+		w.index.WhenReady(func(err error) { s.loadErr = err })
 	}
 
 	var reply *nodev1.KnowledgeBaseReply
@@ -282,7 +293,7 @@ func (s *searchCall) tryReplicas() bool {
 			return
 		}
 		s.next = stepCheckExists
-		s.resume(err)
+		s.resume(cmp.Or(err, s.loadErr))
 	})
 	return false
 }

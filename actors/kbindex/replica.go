@@ -104,6 +104,18 @@ func (r *Replica) Update(ctx context.Context, k *kb.KB) error {
 	for _, d := range missing {
 		l.chunks += int64(d.Live.Chunks)
 	}
+
+	// The segments count only once they are applied, so a large backlog reserves their memory.
+	if l.chunks > segmentChunks {
+		demand := l.demand()
+		demand.IsReplica, demand.IsExtra = true, false
+		admission, err := l.cfg.Memory.Admit(ctx, demand)
+		if err != nil {
+			return err
+		}
+		defer admission.Release()
+	}
+
 	if err := l.inQueue(ctx, func(ctx context.Context) error { return r.readSegments(ctx, l, missing) }); err != nil {
 		return err
 	}

@@ -3,8 +3,10 @@ package replication
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -32,6 +34,9 @@ type Set struct {
 	wanted    []string           // replaced, never modified
 	members   map[string]*member // the wanted nodes, and those that may still have a replica
 	waiters   []waiter
+
+	// Until then, any node may still have a replica that an earlier owner started. Zero once they have been told to stop.
+	straysUntil time.Time
 }
 
 // waiter is a call of [Set.WhenApplied].
@@ -43,6 +48,7 @@ type waiter struct {
 // NewSet returns a set without replicas. End it with [Set.Close] or [Set.Dismiss].
 func (c *Config) NewSet(id storeapi.Identity) *Set {
 	s := &Set{cfg: c, id: id, members: make(map[string]*member)}
+	s.straysUntil = time.Now().Add(Lease)
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 
 	c.sets.Store(s, nil)
@@ -104,7 +110,12 @@ func (s *Set) chooseMembers() {
 	for _, m := range s.members {
 		m.wake()
 	}
-	for _, node := range wanted {
+	s.addMembers(wanted)
+}
+
+// addMembers starts calling some nodes. Those that are not wanted are told to stop. The caller holds mu.
+func (s *Set) addMembers(nodes []string) {
+	for _, node := range nodes {
 		if s.members[node] == nil {
 			s.members[node] = startMember(s, node)
 		}
@@ -146,13 +157,18 @@ func (s *Set) WhenApplied(revision int64, notify func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	if _, isOwner := s.cfg.Owner.Claim(s.id); isOwner && time.Now().Before(s.straysUntil) {
+		s.straysUntil = time.Time{}
+		s.addMembers(s.cfg.Network.Successors(s.id, math.MaxInt))
+	}
+
 	s.waiters = append(s.waiters, waiter{revision, notify})
 	s.notifyWaiters()
 }
 
 // notifyWaiters ends the waits that are over. The caller holds mu.
 func (s *Set) notifyWaiters() {
-	if s.view == 0 {
+	if _, isOwner := s.cfg.Owner.Claim(s.id); !isOwner || s.view == 0 {
 		return // the members are unknown because of a hand-off, and the next owner waits for them
 	}
 
