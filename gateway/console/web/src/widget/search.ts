@@ -2,7 +2,7 @@ import { element, fill } from "../text/dom";
 import { highlight } from "../text/marks";
 import { titleOf } from "../text/passage";
 import { excessOf, isComposing } from "../text/question";
-import type { Hit } from "./api";
+import { ApiError, type Hit } from "./api";
 import { figureOf } from "./figures";
 import {
   button,
@@ -32,6 +32,11 @@ export interface Found {
 const retrieval = { topN: 20, maxPerDocument: 6 };
 /** A search for each key must be quick, and must not use up the tenant's vector operations. */
 const interimRetrieval = { ...retrieval, mode: "SEARCH_MODE_KEYWORD", rerank: false };
+/** What the results show, and what a page needs to open one in the event granary-open. */
+const fields = [
+  ...["displayName", "title", "headings", "text", "highlights", "sections", "mediaType", "figure", "time"],
+  ...["version", "chunk", "start", "end", "page", "sourceUrl", "origin", "metadata", "record"],
+];
 
 /** The search box, a combobox whose options are the results. */
 export class SearchView {
@@ -151,7 +156,7 @@ export class SearchView {
 
     const turn = ++this.started;
     const { signal } = this.running;
-    const { api, labels, scope } = this.context;
+    const { labels, scope } = this.context;
     const isWanted = (): boolean => !signal.aborted && turn > this.outdated && !this.choosing;
     if (this.options.length === 0) fill(this.status, progress(labels.searching));
 
@@ -163,12 +168,23 @@ export class SearchView {
         asYouType: true,
         trial: interim,
       };
-      const found = await api.call<Found>("SearchService/Search", request, signal);
+      const found = await this.fetch(request, signal);
       if (isWanted() && this.show(text.trim(), found, interim)) this.outdated = turn;
     } catch (error) {
       // The full search that follows an interim one reports a lasting problem.
       const isLast = !interim && turn === this.started;
       if (isWanted() && isLast) this.clear(problem(labels, error, () => this.typing.finish()));
+    }
+  }
+
+  private async fetch(request: object, signal: AbortSignal): Promise<Found> {
+    const send = (body: object): Promise<Found> => this.context.api.call("SearchService/Search", body, signal);
+    try {
+      return await send({ ...request, fields });
+    } catch (error) {
+      // During an upgrade, the request may reach a node that does not know this option.
+      if (error instanceof ApiError && error.message.includes('unknown field "fields"')) return send(request);
+      throw error;
     }
   }
 
