@@ -68,7 +68,11 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 }
 
 // loadContents returns the chunks and the records of the live hits, as far as they are wanted.
-func (q *Query) loadContents(ctx context.Context, found []search.Hit, wanted hitParts) (rows map[storeapi.ChunkRef]*cachedChunk, records map[string]*shownRecord, err error) {
+func (q *Query) loadContents(
+	ctx context.Context,
+	found []search.Hit,
+	wanted hitParts,
+) (rows map[storeapi.ChunkRef]*cachedChunk, records map[string]*shownRecord, err error) {
 	if !wanted.chunk && !wanted.record {
 		return nil, nil, nil
 	}

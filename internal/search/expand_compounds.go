@@ -222,7 +222,8 @@ func (e *expander) compoundAlternatives(t *wordTerm) []alternative {
 func (e *expander) compoundTerms(t *wordTerm) (terms forms) {
 	const minCached, maxBytes = 8, 1 << 24
 	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(e.view.population())
-	if !t.Stem || t.Derived != 0 || utf8.RuneCountInString(t.Word) < minPartLetters || frequent && e.hasEnoughMatches(t) {
+	if !t.Stem || t.Derived != 0 || utf8.RuneCountInString(t.Word) < minPartLetters ||
+		frequent && e.hasEnoughMatches(t) {
 		return nil
 	}
 

@@ -252,6 +252,7 @@ func TestATypoMatchesAllCloseWords_K3_INV17(t *testing.T) {
 		product("d", "en", "Kristoffer Berg"),
 		product("e", "en", "Mouse for Mac Windows"),
 		product("f", "en", "Black widow"),
+		product("g", "de", "QuickTime-Bild"),
 	)
 	s.expect(map[string]string{
 		"kristn":       "a b c",
@@ -259,6 +260,7 @@ func TestATypoMatchesAllCloseWords_K3_INV17(t *testing.T) {
 		"kristen":      "c",
 		"krsit*":       "a b c d",
 		"cristof*":     "d",
+		"quikt*":       "g",
 		"mac widow*":   "e",
 		"black widow*": "f",
 		"widow*":       "f",
@@ -312,7 +314,12 @@ func TestTheFirstValuesOfAFacetAreThoseOfTheWholeList_L7(t *testing.T) {
 
 	for limit := 1; limit < 300; limit += 7 {
 		got := v.Facets(search.FacetQuery{Fields: facetFields("metadata.by"), MaxValues: limit}).Facets[0]
-		if want := search.TopFacetValues(counts, limit, nil); !slices.Equal(got.Values, want) || got.Distinct != len(counts) {
+		if want := search.TopFacetValues(
+			counts,
+			limit,
+			nil,
+		); !slices.Equal(got.Values, want) ||
+			got.Distinct != len(counts) {
 			t.Fatalf("listed %v of %d, want %v of %d", got.Values, got.Distinct, want, len(counts))
 		}
 	}

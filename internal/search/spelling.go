@@ -156,7 +156,11 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 func lowerCase(word string) string { return string(analysis.Normalize(nil, word)) }
 
 // proposeFor returns the correction of a word that no visible document spells that way, unless one matches it anyway.
-func (sp *speller) proposeFor(ctx context.Context, word string, isUnfinished bool) (proposal string, known bool, err error) {
+func (sp *speller) proposeFor(
+	ctx context.Context,
+	word string,
+	isUnfinished bool,
+) (proposal string, known bool, err error) {
 	t := &sp.lookUp([]analysis.QueryTerm{sp.plainTerm(analysis.QueryTerm{Word: word, Unfinished: isUnfinished})})[0]
 	if sp.isKnown(t) || sp.isLabel(t) {
 		return "", true, nil

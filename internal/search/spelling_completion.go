@@ -98,7 +98,10 @@ func (v *View) CompleteMisspelled(
 
 	found := sp.completionsOf(word, 1, false)
 	if len(found) == 0 && proposal == "" && !isTooShort(word) {
-		found = sp.completionsOf(word, 1, true)
+		// A word that is joined from parts may have only a stem: QuickTime in "QuickTime-Bild".
+		if found = sp.completionsAmong("", word, 1, false); len(found) == 0 {
+			found = sp.completionsOf(word, 1, true)
+		}
 	}
 	if len(found) == 0 && proposal == "" && analysis.CountLetters(word) >= twoTypoLetters {
 		found = sp.completionsOf(word, 2, false)
@@ -160,7 +163,11 @@ func (sp *speller) completionsOf(prefix string, edits int, anyInitial bool) []co
 	if hasDigit(prefix) {
 		mark = "" // a code is not stemmed, so its term is its spelling
 	}
+	return sp.completionsAmong(mark, prefix, edits, anyInitial)
+}
 
+// completionsAmong is [speller.completionsOf] for the terms with a mark.
+func (sp *speller) completionsAmong(mark, prefix string, edits int, anyInitial bool) []completion {
 	documents := make(map[string]int)
 	for i := range sp.view.segs {
 		d := &sp.view.segs[i].seg.terms

@@ -117,9 +117,8 @@ func (sp *speller) isMeant(word string, isAlone bool) bool {
 		return false
 	}
 
-	// The speller has checked any other word that stands alone.
 	t := &sp.lookUp([]analysis.QueryTerm{sp.plainTerm(analysis.QueryTerm{Word: word})})[0]
-	return !isCommon || sp.isKnown(t)
+	return sp.isKnown(t) || sp.isLabel(t)
 }
 
 // chunksWithWordsOf returns the allowed chunks that have all words of a text, apart from stop words.
