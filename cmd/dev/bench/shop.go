@@ -26,7 +26,11 @@ const (
 	warmUpShare = 10
 )
 
-// shopEngine is a search server for a shop. Requests and responses are JSON, and matches are highlighted.
+// cardFields are what a list of products shows.
+var cardFields = []string{"name", "brand", "price"}
+
+// shopEngine is a search server for a shop. Requests and responses are JSON. Hits are whole records with highlights,
+// or only the [cardFields].
 type shopEngine interface {
 	start(ctx context.Context) error
 	stop()
@@ -46,6 +50,7 @@ type shopBench struct {
 	meilisearch                 string
 	sets, catalog               string
 	builtIn, noVectors          bool
+	fieldsFrom                  string
 
 	file                string
 	warmKeys, keys      []string
@@ -70,6 +75,8 @@ func shopMode(fs *flag.FlagSet) measurement {
 	fs.BoolVar(&b.noVectors, "no-vectors", false, "create the knowledge base without an embedding model")
 	fs.StringVar(&b.catalog, "catalog", "", "a real catalog instead of generated products: books or electronics")
 	fs.StringVar(&b.sets, "sets", "", "the folder with the source of that catalog, as for make relevance")
+	fs.StringVar(&b.fieldsFrom, "fields", "",
+		"ask for only three fields of each hit, which Granary takes from its metadata or its record")
 	return b.run
 }
 
@@ -90,13 +97,20 @@ func (b *shopBench) run(ctx context.Context, e *env) error {
 		shop.config = &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: new("none")}}
 		vectors = "without vectors"
 	}
+	m := newMeilisearch(e, b.meilisearch)
+	if b.fieldsFrom != "" {
+		m.fields = cardFields
+		for _, field := range cardFields {
+			shop.fields = append(shop.fields, b.fieldsFrom+"."+field)
+		}
+	}
+
 	own, err := b.measure(ctx, shop)
 	if err != nil {
 		return fmt.Errorf("granary: %w", err)
 	}
 
 	var peer shopResult
-	m := newMeilisearch(e, b.meilisearch)
 	if b.meilisearch != "" {
 		if peer, err = b.measure(ctx, m); err != nil {
 			return fmt.Errorf("meilisearch: %w", err)
@@ -220,6 +234,7 @@ func (b *shopBench) noteAgreement(own, peer shopResult) {
 type granaryShop struct {
 	*server
 	config *granaryv1.Config // of the knowledge base; may be nil
+	fields []string          // of hits; nil: all
 }
 
 func (g granaryShop) start(ctx context.Context) error {
@@ -258,6 +273,7 @@ func keywordRetrieval() *granaryv1.RetrievalConfig {
 func (g granaryShop) typeAhead(ctx context.Context, typed string) (int, error) {
 	req := &granaryv1.SearchRequest{KnowledgeBase: g.kb, Query: typed, AsYouType: true, Retrieval: keywordRetrieval()}
 	req.Retrieval.TopN = new(int32(keystrokeHits))
+	req.Fields = g.fields
 
 	var res granaryv1.SearchResponse
 	err := g.call(ctx, "SearchService/Search", req, &res)
@@ -270,6 +286,7 @@ func (g granaryShop) resultsPage(ctx context.Context, p pageRequest) (int, error
 		Filter:    fmt.Sprintf("metadata.price < %d", p.maxPrice),
 		Matching:  granaryv1.Matching_MATCHING_ALL_WORDS,
 		PageSize:  pageHits,
+		Fields:    g.fields,
 		Retrieval: keywordRetrieval(),
 	}
 	if p.sortsPrice {

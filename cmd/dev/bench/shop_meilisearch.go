@@ -18,7 +18,8 @@ import (
 // meilisearch runs the peer on loopback, without analytics. Like Granary, it checks a key on each request.
 type meilisearch struct {
 	program, dir string
-	version      string // known once it has started
+	version      string   // known once it has started
+	fields       []string // of hits; nil: all, with highlights
 
 	port    *porttest.Reservation
 	process *childproc.Process // nil: not running
@@ -168,7 +169,11 @@ type meilisearchResults struct {
 }
 
 func (m *meilisearch) search(ctx context.Context, req map[string]any) (res meilisearchResults, err error) {
-	req["attributesToHighlight"] = []string{"name", "description"}
+	if m.fields != nil {
+		req["attributesToRetrieve"] = m.fields
+	} else {
+		req["attributesToHighlight"] = []string{"name", "description"}
+	}
 	err = m.call(ctx, http.MethodPost, "/indexes/products/search", req, &res)
 	return res, err
 }

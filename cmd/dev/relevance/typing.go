@@ -97,6 +97,25 @@ func (c *catalog) uniquePrefix(item int) string {
 	return ""
 }
 
+// unfinishedTypoHits is among how many hits a title counts as found after such a typo, which is often ambiguous.
+const unfinishedTypoHits = 5
+
+// unfinishedTypo returns the shortest unique beginning of a title that ends inside a word, after five or more of
+// its letters, with a typo in those. It returns "" if there is none.
+func (c *catalog) unfinishedTypo(item int) string {
+	title, unique := strings.ToLower(c.items[item].Name), c.uniquePrefix(item)
+	for end, next := range title {
+		if unique == "" || end < len(unique) || !unicode.IsLetter(next) {
+			continue
+		}
+		before, word := analysis.CutUnfinishedWord(title[:end])
+		if typo := misspell(word); typo != word {
+			return before + typo
+		}
+	}
+	return ""
+}
+
 // countByScan counts the records that have the typed words as they are, the last one as a prefix. The stop words
 // before it are optional.
 func (c *catalog) countByScan(typed string) (n int) {
@@ -119,7 +138,7 @@ func (c *catalog) countByScan(typed string) (n int) {
 }
 
 // typingRates is how often the wanted title came first, and how the totals compared with a scan.
-type typingRates struct{ inFull, withTypo, byPrefix, tooLow, equal rate }
+type typingRates struct{ inFull, withTypo, byPrefix, unfinished, tooLow, equal rate }
 
 // measureTyping imports each catalog, and types up to some of its titles.
 func measureTyping(ctx context.Context, out io.Writer, server *devserver.Client, list []*catalog, titles int) error {
@@ -134,14 +153,15 @@ func measureTyping(ctx context.Context, out io.Writer, server *devserver.Client,
 		}
 
 		row := []string{c.name, strconv.Itoa(len(c.items))}
-		for _, share := range []rate{r.inFull, r.withTypo, r.byPrefix, r.tooLow, r.equal} {
+		for _, share := range []rate{r.inFull, r.withTypo, r.byPrefix, r.unfinished, r.tooLow, r.equal} {
 			row = append(row, share.String())
 		}
 		body = append(body, row)
 	}
 
 	printTable(out, []string{
-		"typing", "records", "first in full", "with a typo", "by unique prefix", "totals below a scan's", "equal to it",
+		"typing", "records", "first in full", "with a typo", "by unique prefix",
+		"in five with an unfinished typo", "totals below a scan's", "equal to it",
 	}, body)
 	return nil
 }
@@ -175,14 +195,22 @@ func (c *catalog) rateFirstHits(ctx context.Context, server *devserver.Client, t
 		if prefix := c.uniquePrefix(at); prefix != "" {
 			queries[&r.byPrefix] = prefix
 		}
+		if typo := c.unfinishedTypo(at); typo != "" {
+			queries[&r.unfinished] = typo
+		}
 
 		for share, typed := range queries {
 			res, err := server.Search.Search(ctx, c.keystroke(typed))
 			if err != nil {
 				return err
 			}
-			hits := res.GetHits()
-			share.add(len(hits) > 0 && plainWords(hits[0].GetTitle()) == c.titles[at])
+
+			depth := 1
+			if share == &r.unfinished {
+				depth = unfinishedTypoHits
+			}
+			isWanted := func(h *granaryv1.Hit) bool { return plainWords(h.GetTitle()) == c.titles[at] }
+			share.add(slices.ContainsFunc(res.GetHits()[:min(depth, len(res.GetHits()))], isWanted))
 		}
 	}
 	return nil
