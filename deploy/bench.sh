@@ -112,7 +112,7 @@ shop() {
 	# SETS is the folder of make relevance, which has the real catalogs.
 	local catalog
 	for catalog in ${SETS:+books electronics}; do
-		"$bench" shop -granary "$granary" -meilisearch "$meilisearch" -sets "$SETS" -catalog "$catalog" || return
+		"$bench" shop -granary "$granary" -meilisearch "$meilisearch" -sets "$SETS" -catalog "$catalog" -fields record || return
 	done
 }
 

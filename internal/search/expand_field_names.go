@@ -23,7 +23,7 @@ func (e *expander) addFieldNames(words []wordTerm) {
 		}
 
 		matches[i] = nil
-		if len(words) <= shortQueryWords && !analysis.IsStopWord(t.Word) {
+		if len(words) <= maxFieldQueryWords && !analysis.IsStopWord(t.Word) {
 			matches[i] = e.newNamedField(t.Word, e.wordsBeside(words, i)).match()
 		}
 	}
@@ -74,11 +74,13 @@ func (e *expander) newNamedField(word string, others []wordTerm) *namedField {
 	}
 
 	values := highlight.New(strings.Join(words, ", "))
-	values.Expansions, values.Prefixes = e.indexTerms, append(prefixes, e.prefixes...)
+	values.Expansions, values.Prefixes = e.indexTerms, slices.Concat(prefixes, e.prefixes)
 	return &namedField{expander: e, name: fieldNameTerm(word), others: others, values: values}
 }
 
 const (
+	// maxFieldQueryWords is the longest query that may name a field. The parts of a code count as words.
+	maxFieldQueryWords = 32
 	// maxComparedRecords bounds the records whose fields a plain search compares for one word of the query.
 	maxComparedRecords = 4096
 	// maxComparedValues bounds the different values that any search compares for one name.

@@ -53,7 +53,8 @@ func countAmong(selected []uint64, docs []uint16) (n int) {
 
 // counts returns the number of selected documents for each distinct value, in the room of buffer.
 func (c *values) counts(buffer []int32, selected []uint64) []int32 {
-	counts := append(buffer[:0], make([]int32, len(c.distinct))...)
+	counts := slices.Grow(buffer[:0], len(c.distinct))[:len(c.distinct)]
+	clear(counts)
 	if c.forward == nil {
 		for i := range counts {
 			counts[i] = int32(countAmong(selected, c.docsOf(i)))
