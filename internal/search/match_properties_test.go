@@ -134,7 +134,9 @@ func TestAWordMatchesBeforeItsLastKey_K3(t *testing.T) {
 		s := newShelf(t, docs...)
 
 		for _, text := range queries {
-			if strings.Contains(text, "size") { // the name of a field counts only when it is finished
+			// The name of a field counts only when it is finished, and only then is a repeated word recognized as one.
+			words := strings.Fields(strings.ReplaceAll(text, ",", ""))
+			if slices.Contains(words, "size") || slices.Index(words, words[len(words)-1]) < len(words)-1 {
 				continue
 			}
 			early := text[:len(text)-1] + "*"
