@@ -53,7 +53,10 @@ func Parse(names []string) (*Selection, error) {
 
 // Split returns the field of a hit that a name refers to, or nil, and the key within it.
 func Split(name string) (field protoreflect.FieldDescriptor, key string) {
-	name, key, _ = strings.Cut(name, ".")
+	name, key, _ = strings.Cut(strings.TrimSpace(name), ".")
+	if key == "*" {
+		key = ""
+	}
 	if strings.HasPrefix(key, `"`) { // as in filters
 		if unquoted, err := strconv.Unquote(key); err == nil {
 			key = unquoted
@@ -61,7 +64,7 @@ func Split(name string) (field protoreflect.FieldDescriptor, key string) {
 	}
 
 	all := (*v1.Hit)(nil).ProtoReflect().Descriptor().Fields()
-	return cmp.Or(all.ByTextName(name), all.ByJSONName(name)), key
+	return cmp.Or(all.ByTextName(name), all.ByJSONName(name), all.ByTextName(strings.ToLower(name))), key
 }
 
 func (s *Selection) add(name string) error {

@@ -59,9 +59,9 @@ type namedField struct {
 	name   string // see [fieldNameTerm]
 	others []wordTerm
 
-	values       *highlight.Highlighter // of others
-	isNamed      map[string]bool        // by metadata key
-	valueMatches map[[2]string]bool     // by value and language
+	values       *highlight.Highlighter   // of others
+	isNamed      map[string]bool          // by metadata key
+	valueMatches map[[2]string]valueMatch // by value and language
 }
 
 func (e *expander) newNamedField(word string, others []wordTerm) *namedField {
@@ -104,15 +104,37 @@ func (f *namedField) match() [][]occurrence {
 		s := f.view.segs[seg].seg
 		named := s.postingsOfForm(analysis.Form{Term: f.name})
 		for c, ok := chunks.next(0); ok && named.list != nil; c, ok = chunks.next(c + 1) {
-			if f.isAllowed(seg, c) && named.frequency(c) > 0 && f.hasValue(s, s.docOf(c)) {
-				found[seg] = append(found[seg], occurrence{chunk: c, freq: 1})
+			if !f.isAllowed(seg, c) || named.frequency(c) == 0 {
+				continue
+			}
+			if match := f.bestValue(s, s.docOf(c)); match != noValue {
+				found[seg] = append(found[seg], occurrence{chunk: c, freq: uint32(match)})
 			}
 		}
 	}
 	return found
 }
 
-func (f *namedField) hasValue(s *Segment, doc uint32) bool {
+// valueMatch says how well a value matches, as a term frequency. So "size 42" ranks 42 above 42.5.
+type valueMatch uint8
+
+const (
+	noValue     valueMatch = 0
+	partOfValue valueMatch = 1
+	wholeValue  valueMatch = 3
+)
+
+func (f *namedField) compare(value, language string) valueMatch {
+	switch {
+	case slices.ContainsFunc(f.others, func(t wordTerm) bool { return strings.EqualFold(t.Word, value) }):
+		return wholeValue
+	case len(f.values.Marks(value, language)) > 0:
+		return partOfValue
+	}
+	return noValue
+}
+
+func (f *namedField) bestValue(s *Segment, doc uint32) (best valueMatch) {
 	for field := range s.descs[doc].Load().metadata.All {
 		if !f.names(field.Key) {
 			continue
@@ -123,14 +145,12 @@ func (f *namedField) hasValue(s *Segment, doc uint32) bool {
 		if !known && len(f.valueMatches) == maxComparedValues {
 			f.unverified = true
 		} else if !known {
-			matches = len(f.values.Marks(field.Value, s.docs[doc].language)) > 0
+			matches = f.compare(field.Value, s.docs[doc].language)
 			put(&f.valueMatches, key, matches)
 		}
-		if matches {
-			return true
-		}
+		best = max(best, matches)
 	}
-	return false
+	return best
 }
 
 // names reports whether the word is in a metadata key that the caller may see.

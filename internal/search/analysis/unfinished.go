@@ -64,10 +64,39 @@ func HasWordStarting(text, prefix string) bool {
 	for at, r := range text {
 		class := classOf(r)
 		isLetter := class == classWord || class == classDigit
-		if (!inWord || !isLetter) && strings.HasPrefix(text[at:], prefix) {
+		if (!inWord || !isLetter) && hasLoosePrefix(text[at:], prefix) {
 			return true
 		}
 		inWord = isLetter
 	}
 	return false
+}
+
+// hasLoosePrefix is [strings.HasPrefix], but lets the user leave out or replace the separators of a name: loreal for
+// L'Oreal, "saint ex" for Saint-Exupery. Other signs count, as in C#, and so do all in a prefix with digits.
+func hasLoosePrefix(text, prefix string) bool {
+	const separators = " .-'’"
+	if strings.HasPrefix(text, prefix) {
+		return true
+	}
+	if strings.ContainsFunc(prefix, unicode.IsDigit) || strings.Trim(prefix, separators) == "" {
+		return false
+	}
+
+	for _, typed := range prefix {
+		rest := strings.TrimLeft(text, separators)
+		if strings.ContainsRune(separators, typed) {
+			if isWordEnd := rest == "" || rest != text; !isWordEnd {
+				return false
+			}
+			continue
+		}
+
+		r, size := utf8.DecodeRuneInString(rest)
+		if r != typed {
+			return false
+		}
+		text = rest[size:]
+	}
+	return true
 }

@@ -2,6 +2,8 @@ package search
 
 import (
 	"cmp"
+	"path"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -21,6 +23,9 @@ func printFields(o *output.Printer, names []string, hits []*granaryv1.Hit) {
 		header = append(header, strings.ToUpper(output.OneLine(cmp.Or(key, name))))
 	}
 
+	kbOf := func(h *granaryv1.Hit) string { return path.Base(path.Dir(path.Dir(h.GetDocument()))) }
+	hasSeveralKBs := slices.ContainsFunc(hits, func(h *granaryv1.Hit) bool { return kbOf(h) != kbOf(hits[0]) })
+
 	var rows [][]output.Cell
 	for _, h := range hits {
 		// Neither call fails for a message that was just decoded.
@@ -28,6 +33,9 @@ func printFields(o *output.Printer, names []string, hits []*granaryv1.Hit) {
 		hit, _ := record.Parse(string(data))
 
 		row := output.Cells(resource.DocID(h.GetDocument()))
+		if hasSeveralKBs {
+			row[0].Text = kbOf(h) + "/" + row[0].Text
+		}
 		for _, name := range names {
 			row = append(row, output.Cell{Text: output.Dash(fieldText(hit, h.GetRecordJson(), name))})
 		}
