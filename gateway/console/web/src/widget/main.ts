@@ -45,6 +45,7 @@ class SharePage extends Widget {
 
   connectedCallback(): void {
     this.setAttribute("key", location.pathname.split("/").at(-1) ?? "");
+    this.setAttribute("hits", "brief");
     super.connectedCallback();
   }
 

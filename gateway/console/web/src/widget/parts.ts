@@ -11,6 +11,8 @@ export interface Context {
   labels: Labels;
   /** The fields that every search and question has. */
   scope(): Promise<{ knowledgeBase: string; filter: string }>;
+  /** Whether searches ask only for the fields that the widget uses. A page's script may need the others. */
+  wantsBriefHits(): boolean;
   /** Shows a hit in the viewer. */
   view(hit: Hit): void;
   /** Tells the page, which may cancel the event and open the document itself. */

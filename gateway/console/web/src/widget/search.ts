@@ -179,6 +179,8 @@ export class SearchView {
 
   private async fetch(request: object, signal: AbortSignal): Promise<Found> {
     const send = (body: object): Promise<Found> => this.context.api.call("SearchService/Search", body, signal);
+    if (!this.context.wantsBriefHits()) return send(request);
+
     try {
       return await send({ ...request, fields });
     } catch (error) {

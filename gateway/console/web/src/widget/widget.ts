@@ -161,6 +161,7 @@ export class Widget extends HTMLElement {
       {
         api,
         labels,
+        wantsBriefHits: () => this.getAttribute("hits") === "brief",
         view: (hit) => this.view(api, labels, hit),
         close: () => this.dialog?.close(),
         mayOpen: (detail) =>
