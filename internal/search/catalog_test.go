@@ -34,3 +34,16 @@ func TestTheWholeValueOfANamedFieldRanksFirst_L7(t *testing.T) {
 		t.Errorf("the first hit is %s", got)
 	}
 }
+
+func TestAnUnfinishedWordThatMakesSenseIsNotCorrected_K3(t *testing.T) {
+	s := newShelf(t,
+		product("a", "en", "Ace in a hole"),
+		product("b", "en", "The holiday"),
+		product("c", "en", "SDHC card"),
+	)
+	for typed, want := range map[string]int{"the hole*": 0, "sdxc*": 0, "the holu*": 1} {
+		if got := s.corrected(typed, search.ModeKeyword).Corrections; len(got) != want {
+			t.Errorf("%q has the corrections %v", typed, got)
+		}
+	}
+}

@@ -113,7 +113,8 @@ func (v *View) CompleteMisspelled(
 	// A word that is as long as its correction may be right, and is not replaced.
 	chunks := sp.contextChunks(before)
 	best := sp.bestCompletion(found, chunks)
-	if proposal == "" && analysis.EditDistance(word, best.word) <= 1 {
+	mayGuess := !q.isCommonWord(word) && !isFarFetched(word, best.word, !analysis.HasWords(before))
+	if proposal == "" && mayGuess && analysis.EditDistance(word, best.word) <= 1 {
 		guess := Correction{typed, analysis.WithCaseOf(typed, best.word), CorrectionOfUnknown}
 		return append(corrections, guess), nil
 	}

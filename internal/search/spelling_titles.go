@@ -58,7 +58,8 @@ func (sp *speller) wordOfTitles(before, word string) string {
 	among := sp.chunksWithWordsOf(before)
 	asTyped := []string{analysis.FoldPrefix(word)}
 	titles, areFew := sp.titlesWith(among, asTyped, few)
-	if !areFew || len(wordsAfter(titles, head, asTyped)) > 0 || sp.isMeant(word, isAlone) {
+	isFound := len(titles) > 0 && sp.isWholeWord(word) // "the hole" finds "Ace in a hole", and is not "the holiday"
+	if !areFew || isFound || len(wordsAfter(titles, head, asTyped)) > 0 || sp.isMeant(word, isAlone) {
 		return ""
 	}
 
@@ -72,12 +73,16 @@ func (sp *speller) wordOfTitles(before, word string) string {
 		}
 	}
 
-	// Nearly every short word is one wrong key from the beginning of some other.
-	isFarFetched := isAlone && isTooShort(word) && !analysis.StartsWithAllKeys(best, word)
-	if isFarFetched || sp.isSameWord(word, best) {
+	if isFarFetched(word, best, isAlone) || sp.isSameWord(word, best) {
 		return ""
 	}
 	return sp.withAccents(best)
+}
+
+// isFarFetched reports whether too little speaks for a guess. Nearly every short word is one wrong key from the
+// beginning of some other.
+func isFarFetched(typed, guess string, isAlone bool) bool {
+	return isAlone && isTooShort(typed) && !analysis.StartsWithAllKeys(guess, typed)
 }
 
 // withAccents returns a word of a title's key as a visible document spells it.
@@ -118,7 +123,7 @@ func (sp *speller) isMeant(word string, isAlone bool) bool {
 	}
 
 	t := &sp.lookUp([]analysis.QueryTerm{sp.plainTerm(analysis.QueryTerm{Word: word})})[0]
-	return sp.isKnown(t) || sp.isLabel(t)
+	return isCommon && !isTooShort(word) || sp.isKnown(t) || sp.isLabel(t)
 }
 
 // chunksWithWordsOf returns the allowed chunks that have all words of a text, apart from stop words.
