@@ -183,7 +183,11 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 }
 
 // call offers a search to the replica first, because under faults a router would seldom know of it.
-func (h *history) call(ctx context.Context, c *client, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (h *history) call(
+	ctx context.Context,
+	c *client,
+	m *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if nodes := c.p.Successors(identity(c.id), 1); m.GetSearch() != nil && len(nodes) > 0 {
 		direct := proto.CloneOf(m)
 		direct.Header = grain.InternalHeader(tenant)
@@ -293,7 +297,10 @@ func TestHistoriesCatchAReplicaThatSkipsTheRevisionCheck_A11_INV18(t *testing.T)
 			a.faults.on("AskReplica", func(o op, _ func() error) error { return wait(o.ctx, time.Hour) })
 
 			h, rng := &history{t: t}, rand.New(rand.NewPCG(1, 1))
-			h.steps = []step{{kind: "add", doc: "two/alpha", text: "alpha"}, {kind: "add", doc: "two/beta", text: "beta"}}
+			h.steps = []step{
+				{kind: "add", doc: "two/alpha", text: "alpha"},
+				{kind: "add", doc: "two/beta", text: "beta"},
+			}
 			for k := range 40 {
 				h.do(rng, b, "two/d0", fmt.Sprint("text ", k))
 			}

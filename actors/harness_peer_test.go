@@ -191,7 +191,9 @@ func (p *peer) renew(way time.Duration) error {
 	}
 	p.mu.Unlock()
 	if news {
-		p.host.drain(func(id storeapi.Identity) bool { _, ok := p.Claim(id); return !ok && id.Kind != grain.KindReplica })
+		p.host.drain(
+			func(id storeapi.Identity) bool { _, ok := p.Claim(id); return !ok && id.Kind != grain.KindReplica },
+		)
 		p.grains.Waker().Kick()
 	}
 	return nil

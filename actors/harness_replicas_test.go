@@ -64,7 +64,11 @@ func (p *peer) AskReplica(
 // grainAsker is how the grains of a peer call others. A replica's revision check is the faulty operation "ReadIndex".
 type grainAsker struct{ p *peer }
 
-func (a grainAsker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (reply proto.Message, err error) {
+func (a grainAsker) Ask(
+	ctx context.Context,
+	kind, tenant, id string,
+	m proto.Message,
+) (reply proto.Message, err error) {
 	p := a.p
 	if call, _ := m.(*nodev1.KnowledgeBaseCall); call.GetReadIndex() == nil {
 		return p.Ask(ctx, kind, tenant, id, m)

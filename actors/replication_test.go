@@ -177,7 +177,8 @@ func TestTheOwnerAnswersForAReplicaThatLagsOrIsCutOff_A11(t *testing.T) {
 
 				time.Sleep(5 * time.Second)
 				r := a.kb("two").wantReplica("n2", replicaServing)
-				if lags := r.GetLagRevisions() > 0 && r.GetLag().AsDuration() >= 5*time.Second; lags != (failing == "Events") {
+				if lags := r.GetLagRevisions() > 0 &&
+					r.GetLag().AsDuration() >= 5*time.Second; lags != (failing == "Events") {
 					t.Errorf("the replica is shown as %v", r)
 				}
 
@@ -245,7 +246,10 @@ func TestAStuckReplicaDelaysOnlyReceiptsAndNotForever_A11(t *testing.T) {
 		for _, id := range []string{"alpha", "beta"} {
 			purges := a.faults.count("PurgeDeleted")
 			c.do(c.remove(id))
-			if time.Sleep(5 * time.Second); a.faults.count("PurgeDeleted") == purges || a.grains.Stats().ErasedDocuments > 0 {
+			if time.Sleep(
+				5 * time.Second,
+			); a.faults.count("PurgeDeleted") == purges ||
+				a.grains.Stats().ErasedDocuments > 0 {
 				t.Errorf("%s is still in the store, or has its receipt", id)
 			}
 		}
@@ -387,7 +391,8 @@ func TestSearchesOnAReplicaCountAsUseAndInAnalytics_A11(t *testing.T) {
 		r := c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFrequent{
 			ListFrequent: &granaryv1.ListFrequentQueriesRequest{},
 		}})
-		if top := r.GetFrequent().GetQueries()[0]; top.GetSearches() != searches || b.searchesOnReplicas() < searches/2 {
+		if top := r.GetFrequent().GetQueries()[0]; top.GetSearches() != searches ||
+			b.searchesOnReplicas() < searches/2 {
 			t.Errorf("most frequent: %v; %d on the replica", top, b.searchesOnReplicas())
 		}
 	})

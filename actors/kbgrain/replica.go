@@ -140,7 +140,10 @@ func (r *replica) handle(c grain.Call) {
 	switch control := m.GetReplicaControl(); {
 	case control.GetHeartbeat() != nil:
 		report := r.receiveHeartbeat(control.GetHeartbeat())
-		c.Reply(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ReplicaReport{ReplicaReport: report}}, nil)
+		c.Reply(
+			&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ReplicaReport{ReplicaReport: report}},
+			nil,
+		)
 	case control.GetStop():
 		r.dismiss()
 		c.Reply(wire.DoneReply(), nil)

@@ -203,6 +203,8 @@ func readRescoringVectors(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall)
 
 	go g.replyWith(c, func(context.Context) (*nodev1.KnowledgeBaseReply, error) {
 		found := kbindex.ReadRescoringVectors(view, m.GetReadRescoringVectors())
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_RescoringVectors{RescoringVectors: found}}, nil
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_RescoringVectors{RescoringVectors: found},
+		}, nil
 	})
 }

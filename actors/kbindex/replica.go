@@ -200,7 +200,10 @@ func (r *Replica) apply(ix *index, k *kb.KB) error {
 	// Only a save clears this list, so it would grow for as long as the replica runs.
 	if len(ix.shards.dirty) > 2*docs.Len() {
 		ix.shards.dirty = slices.Compact(slices.Sorted(slices.Values(ix.shards.dirty)))
-		ix.shards.dirty = slices.DeleteFunc(ix.shards.dirty, func(created int64) bool { return docs.At(created) == nil })
+		ix.shards.dirty = slices.DeleteFunc(
+			ix.shards.dirty,
+			func(created int64) bool { return docs.At(created) == nil },
+		)
 	}
 	return err
 }

@@ -67,7 +67,10 @@ func (r *Replica) CopyRescoringVectors(ctx context.Context) (err error) {
 func (r *Replica) copyBatch(ctx context.Context, docs []*kb.Document) error {
 	wanted, byID := new(nodev1.RescoringVectors), make(map[string]*kb.Document, len(docs))
 	for _, d := range docs {
-		wanted.Documents = append(wanted.Documents, &nodev1.RescoringVectors_Document{Id: d.ID, Attempt: d.Live.Attempt})
+		wanted.Documents = append(
+			wanted.Documents,
+			&nodev1.RescoringVectors_Document{Id: d.ID, Attempt: d.Live.Attempt},
+		)
 		byID[d.ID] = d
 	}
 

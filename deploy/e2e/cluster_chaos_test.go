@@ -189,8 +189,17 @@ func (ch *chaos) create(ctx context.Context, w *worker) {
 	ctx, cancel := context.WithTimeout(ctx, opTime)
 	defer cancel()
 	res := &granaryv1.CreateKnowledgeBaseResponse{}
-	t := w.until(ctx, "KnowledgeBaseService/CreateKnowledgeBase", "create-"+w.shared.base.tenant+"-"+w.shared.base.kb,
-		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.shared.base.kb, Config: smallChunks, ReplicaCount: w.shared.replicas}, res)
+	t := w.until(
+		ctx,
+		"KnowledgeBaseService/CreateKnowledgeBase",
+		"create-"+w.shared.base.tenant+"-"+w.shared.base.kb,
+		&granaryv1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: w.shared.base.kb,
+			Config:          smallChunks,
+			ReplicaCount:    w.shared.replicas,
+		},
+		res,
+	)
 	if t.verdict() != verdictOK {
 		ch.t.Fatalf("create %s: %v %s", w.shared.base, t.err, t.answer)
 	}

@@ -186,7 +186,12 @@ func (f *findings) checkSearches(b kbRef, ops []*op, j *journal, began time.Time
 		}
 		f.searches++
 		if o.revision < o.least {
-			f.wrongf("%s: a search shows revision %d, though %d had been seen before it began", o.id, o.revision, o.least)
+			f.wrongf(
+				"%s: a search shows revision %d, though %d had been seen before it began",
+				o.id,
+				o.revision,
+				o.least,
+			)
 		}
 		latest := j.at(began.Add(time.Duration(o.end)))
 		var there, stays bool

@@ -35,8 +35,12 @@ type env struct {
 func runMode(ctx context.Context, name string, m mode, args []string) (err error) {
 	e, fs := &env{synthetic: newSyntheticEmbedder()}, flag.NewFlagSet(name, flag.ContinueOnError)
 	fs.StringVar(&e.granary, "granary", "bin/granary", "the server binary")
-	fs.StringVar(&e.dir, "data", "",
-		"a folder that is kept; engine, permissions, documents, large, replicas, cluster and backup reuse the data in it")
+	fs.StringVar(
+		&e.dir,
+		"data",
+		"",
+		"a folder that is kept; engine, permissions, documents, large, replicas, cluster and backup reuse the data in it",
+	)
 	measure := m(fs)
 	if err := fs.Parse(args); err != nil {
 		return err

@@ -26,7 +26,12 @@ func (r ReplicaNetwork) AskReplica(
 	id storeapi.Identity,
 	m *nodev1.KnowledgeBaseCall,
 ) (*nodev1.KnowledgeBaseReply, error) {
-	out, err := r.Bridge.node.AskOn(ctx, node, cluster.Identity{Kind: grain.KindReplica, Tenant: id.Tenant, ID: id.ID}, m)
+	out, err := r.Bridge.node.AskOn(
+		ctx,
+		node,
+		cluster.Identity{Kind: grain.KindReplica, Tenant: id.Tenant, ID: id.ID},
+		m,
+	)
 	if errors.Is(err, cluster.ErrNoNode) {
 		return nil, replication.ErrNodeGone
 	}

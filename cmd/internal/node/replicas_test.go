@@ -20,20 +20,34 @@ func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_INV17_INV18(t *testing.T
 	const kb = "handbook"
 	ok(owner.KBs.CreateKnowledgeBase(ctx, &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: kb, ReplicaCount: 1}))(t)
 	allow := func(user string) {
-		ok(owner.Rules.SetAccessRule(ctx, &v1.SetAccessRuleRequest{KnowledgeBase: kb, Rule: namedRule("staff", user)}))(t)
+		ok(
+			owner.Rules.SetAccessRule(ctx, &v1.SetAccessRuleRequest{KnowledgeBase: kb, Rule: namedRule("staff", user)}),
+		)(
+			t,
+		)
 	}
 	allow("user:ada")
 
 	name := func(id string) string { return "knowledgeBases/" + kb + "/documents/" + id }
 	for id, rule := range map[string]*v1.AccessRule{"deleted": nil, "moved": nil, "open": nil, "ruled": {Id: "staff"}} {
 		ok(owner.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{
-			Spec:   &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id, Access: rule, Metadata: map[string]string{"team": "red"}},
+			Spec: &v1.DocumentSpec{
+				KnowledgeBase: kb,
+				DocumentId:    id,
+				Access:        rule,
+				Metadata:      map[string]string{"team": "red"},
+			},
 			Source: &v1.CreateDocumentRequest_Text{Text: "The salary of the " + id + " role."},
 		}))(t)
 		owner.Settle(t, name(id))
 	}
 
-	scope := &v1.TokenScope{KnowledgeBases: []string{kb}, User: "ada", Filter: `metadata.team = "red"`, CallsPerMinute: 1e6}
+	scope := &v1.TokenScope{
+		KnowledgeBases: []string{kb},
+		User:           "ada",
+		Filter:         `metadata.team = "red"`,
+		CallsPerMinute: 1e6,
+	}
 	token := ok(owner.Access.CreateScopedToken(ctx, &v1.CreateScopedTokenRequest{Scope: scope}))(t).GetToken()
 	ada := nodetest.Dial(t, other.URL, token)
 

@@ -121,7 +121,10 @@ func isReplica(owners []*granaryv1.MappedNode, k *granaryv1.KnowledgeBaseResourc
 	for _, owner := range owners {
 		for _, set := range owner.GetResources().GetReplicaSets() {
 			if set.GetTenant() == k.GetTenant() && set.GetKnowledgeBase() == k.GetKnowledgeBase() {
-				return slices.ContainsFunc(set.GetReplicas(), func(r *granaryv1.Replica) bool { return r.GetNode() == node })
+				return slices.ContainsFunc(
+					set.GetReplicas(),
+					func(r *granaryv1.Replica) bool { return r.GetNode() == node },
+				)
 			}
 		}
 	}
