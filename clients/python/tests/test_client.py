@@ -119,6 +119,9 @@ class Client(unittest.TestCase):
         self.assertEqual([one.count for one in page.facets[0].values], [2, 1])
         self.assertEqual((page.facets[1].min, page.facets[1].max), ("10", "30"))
 
+        cheapest = kb.search("", sort="metadata.price", fields="metadata.price")[0]
+        self.assertEqual((cheapest.text, dict(cheapest.metadata)), ("", {"price": "10"}))
+
         total = self.granary.search(["results"], "kettle lamp", matching=v1.Matching.ANY_WORD).total
         self.assertEqual(total and total.count, 3)
 

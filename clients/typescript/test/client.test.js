@@ -97,6 +97,9 @@ test("a results page is sorted and counted (L7)", async () => {
   const page = await kb.search("", { sort: "metadata.price", facets, offset: 1 });
   assert.deepEqual([page.total.count, page.hits.length, page.hits[0].metadata.price], [2, 1, "30"]);
   assert.deepEqual([page.facets[0].values[1].count, page.facets[1].min, page.facets[1].max], [1, "10", "30"]);
+
+  const { hits } = await kb.search("", { sort: "metadata.price", fields: ["metadata.price"] });
+  assert.deepEqual([hits[0].text, hits[0].metadata], ["", { price: "10" }]);
 });
 
 test("records are upserted with their own vectors (N5)", async () => {
