@@ -28,9 +28,13 @@ func full(n int) settings.Config {
 			Refusal:          ptr(fmt.Sprint("sorry ", n)),
 		},
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
-		Fields:    settings.FieldsConfig{Searched: ptr(fmt.Sprint("name^", n)), Hidden: ptr(fmt.Sprint("cost", n))},
-		Figures:   settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n)},
-		Vision:    settings.VisionConfig{Pages: ptr(settings.VisionPages(1 + n%3)), MaxPages: ptr(20 + n)},
+		Fields: settings.FieldsConfig{
+			Searched:   ptr(fmt.Sprint("name^", n)),
+			Hidden:     ptr(fmt.Sprint("cost", n)),
+			NextHidden: ptr(fmt.Sprint("margin", n)),
+		},
+		Figures: settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n)},
+		Vision:  settings.VisionConfig{Pages: ptr(settings.VisionPages(1 + n%3)), MaxPages: ptr(20 + n)},
 		Retrieval: settings.RetrievalConfig{
 			Mode:                ptr(settings.SearchMode(1 + n%3)),
 			TopN:                ptr(1 + n),
@@ -101,7 +105,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 8+33 {
+	if len(paths) != 8+34 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
