@@ -358,7 +358,7 @@ func TestK3_CatalogsAreTypedKeyByKey(t *testing.T) {
 
 	var out strings.Builder
 	err = measureTyping(t.Context(), &out, load(t, nodetest.Start(t), nil), list, 10)
-	want := "100 % (3 of 3) | 0 % (0 of 17) | 100 % (17 of 17) |"
+	want := "100 % (3 of 3) | 100 % (2 of 2) | 0 % (0 of 17) | 100 % (17 of 17) |"
 	if err != nil || !strings.Contains(out.String(), want) {
 		t.Errorf("error %v, and the output lacks %q:\n%s", err, want, &out)
 	}

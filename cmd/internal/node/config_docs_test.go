@@ -194,6 +194,10 @@ func kindOf(t reflect.Type) string {
 // if it depends on other settings.
 func checkDefault(t *testing.T, name, told string, want reflect.Value) {
 	t.Helper()
+	if want.Kind() == reflect.Pointer && !want.IsNil() {
+		want = want.Elem()
+	}
+
 	code := regexp.MustCompile("^`([^`]*)`").FindStringSubmatch(told)
 	got := reflect.New(want.Type())
 	if code != nil {
