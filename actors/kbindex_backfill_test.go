@@ -63,9 +63,15 @@ func TestRescoringBackfillRunsOnlyWhileIdle_C5(t *testing.T) {
 		if time.Sleep(time.Minute); env.faults.count("second") != 0 || c.usedRescorer("alpha") {
 			t.Error("the second model worked beside a document that is being parsed")
 		}
+		if n := env.grains.Stats().Backfills; n != 1 {
+			t.Errorf("%d backfills are waiting, want 1", n)
+		}
+
 		close(hold)
 		c.ready("b")
-		time.Sleep(time.Minute)
+		if time.Sleep(time.Minute); env.grains.Stats().Backfills != 0 {
+			t.Error("a finished backfill is still counted")
+		}
 		all := env.faults.count("second")
 		if all < 2 || !c.usedRescorer("alpha") || c.usedRescorer("frage") {
 			t.Errorf("%d passages, asked in its language %v, in another %v",

@@ -30,6 +30,7 @@ type Stats struct {
 	Queues  map[string]fair.Stats // of requests, by name
 
 	Indexes    search.MemoryStats
+	Backfills  int64 // of the rescoring model
 	Connectors sourcesync.Stats
 	Replicas   replication.Stats
 
@@ -57,6 +58,7 @@ func (g *Grains) Stats() Stats {
 		Undelivered:          w.Undelivered,
 		GivenUp:              w.GivenUp,
 		Indexes:              g.cfg.Indexes.Stats(),
+		Backfills:            g.kbs.Indexes.Backfills(),
 		Queues:               g.queues.Stats(),
 		Permits:              g.permits.Stats(),
 		Connectors:           g.syncs.Stats(),

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
@@ -20,6 +22,12 @@ const (
 	backfillPoll      = 200 * time.Millisecond // between checks whether the CPUs are free
 	backfillKeepAlive = 30 * time.Second       // between messages that keep the grain active during a long document
 )
+
+// nodeBackfills is what the rescoring backfills of a node share.
+type nodeBackfills struct {
+	turn    *semaphore.Weighted // admits one document at a time to the rescoring model
+	running atomic.Int64
+}
 
 // backfillState tracks the rescoring backfill of an index.
 type backfillState struct {
@@ -51,7 +59,10 @@ func (m *Manager) startBackfill() {
 	}
 	ix.backfill.running, ix.backfill.rerun = true, false
 	b, engine := &backfill{m: m, ix: ix, model: m.servingModel(), scope: m.scope()}, ix.engine
+
+	m.backfills.running.Add(1)
 	go func() {
+		defer m.backfills.running.Add(-1)
 		b.run(m.ctx, engine)
 		m.sendOptional(b.finish)
 	}()
@@ -95,10 +106,10 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 // embedDocument embeds a document's chunks, and gives up if the document changes. A node does this for one
 // document at a time, which bounds the memory that backfills use.
 func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
-	if err := b.m.backfillTurn.Acquire(ctx, 1); err != nil {
+	if err := b.m.backfills.turn.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer b.m.backfillTurn.Release(1)
+	defer b.m.backfills.turn.Release(1)
 	if err := b.awaitIdleCPU(ctx); err != nil {
 		return err
 	}

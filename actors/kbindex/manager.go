@@ -35,12 +35,17 @@ type Config struct {
 
 // Factory makes the index managers of a node.
 type Factory struct {
-	cfg          Config
-	backfillTurn *semaphore.Weighted // admits one document at a time to the rescoring model
+	cfg       Config
+	backfills nodeBackfills
 }
 
 // NewFactory returns a factory for the given node configuration.
-func NewFactory(c Config) *Factory { return &Factory{cfg: c, backfillTurn: semaphore.NewWeighted(1)} }
+func NewFactory(c Config) *Factory {
+	return &Factory{cfg: c, backfills: nodeBackfills{turn: semaphore.NewWeighted(1)}}
+}
+
+// Backfills returns the number of indexes whose rescoring backfill is running or waiting.
+func (f *Factory) Backfills() int64 { return f.backfills.running.Load() }
 
 // Host is what a [Manager] needs of its knowledge base, in addition to the grain's lifecycle.
 type Host interface {
@@ -60,14 +65,14 @@ type Host interface {
 
 // Manager owns the indexes of one knowledge base while it is in use.
 type Manager struct {
-	cfg          *Config
-	backfillTurn *semaphore.Weighted
-	shardsTurn   *semaphore.Weighted // held by the save or erasure that changes the stored shards
-	core         *grain.Core
-	host         Host
-	ctx          context.Context // ends with the grain's working state
-	closed       bool
-	lacksMemory  bool // the serving index was evicted or refused
+	cfg         *Config
+	backfills   *nodeBackfills
+	shardsTurn  *semaphore.Weighted // held by the save or erasure that changes the stored shards
+	core        *grain.Core
+	host        Host
+	ctx         context.Context // ends with the grain's working state
+	closed      bool
+	lacksMemory bool // the serving index was evicted or refused
 
 	preload   *Preload         // non-nil only from Adopt to Resume
 	serving   *index           // nil until the first search or ingestion
@@ -82,12 +87,12 @@ type Manager struct {
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].
 func (f *Factory) New(ctx context.Context, core *grain.Core, host Host) *Manager {
 	return &Manager{
-		cfg:          &f.cfg,
-		backfillTurn: f.backfillTurn,
-		shardsTurn:   semaphore.NewWeighted(1),
-		core:         core,
-		host:         host,
-		ctx:          ctx,
+		cfg:        &f.cfg,
+		backfills:  &f.backfills,
+		shardsTurn: semaphore.NewWeighted(1),
+		core:       core,
+		host:       host,
+		ctx:        ctx,
 	}
 }
 

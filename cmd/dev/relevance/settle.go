@@ -11,10 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const (
-	sample  = 20               // questions that tell how far the second model is
-	settled = 20 * time.Second // without progress
-)
+const backfillPoll = 3 * time.Second
 
 // settle waits until background embedding is done.
 func settle(ctx context.Context, c *devserver.Client, sets []*set) error {
@@ -39,43 +36,29 @@ func settle(ctx context.Context, c *devserver.Client, sets []*set) error {
 	return nil
 }
 
-// awaitRescoringModel waits until the second model has read what it can: until it scores no more
-// candidates of some questions than a while ago.
+// awaitRescoringModel waits until the rescoring model has embedded all chunks that it supports.
 func awaitRescoringModel(ctx context.Context, c *devserver.Client, sets []*set) error {
-	most, since := -1, time.Now()
-	for time.Since(since) < settled {
-		n := 0
+	// One zero is not enough, because it may fall between two passes over an index.
+	for zeros := 0; zeros < 2; {
+		// Only a loaded index is backfilled, and a search keeps it loaded.
 		for _, s := range sets {
-			for _, q := range s.questions[:min(sample, len(s.questions))] {
-				scored, err := scoredTwice(ctx, c, s, q.text)
-				if err != nil {
-					return fmt.Errorf("ask %q: %w", q.text, err)
-				}
-				n += scored
+			req := &granaryv1.SearchRequest{KnowledgeBase: s.knowledgeBase(), Query: s.name}
+			if _, err := c.Search.Search(ctx, req); err != nil {
+				return fmt.Errorf("search %s: %w", s.name, err)
 			}
 		}
-		if n > most {
-			most, since = n, time.Now()
-		}
-		if err := ctxtime.Sleep(ctx, settled/4); err != nil {
+		if err := ctxtime.Sleep(ctx, backfillPoll); err != nil {
 			return err
+		}
+
+		switch backfills, err := c.Metric(ctx, "granary_index_backfills"); {
+		case err != nil:
+			return err
+		case backfills == 0:
+			zeros++
+		default:
+			zeros = 0
 		}
 	}
 	return nil
-}
-
-// scoredTwice is how many candidates of a question two models scored.
-func scoredTwice(ctx context.Context, c *devserver.Client, s *set, text string) (n int, err error) {
-	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{
-		KnowledgeBase: s.knowledgeBase(),
-		Query:         text,
-		Explain:       true,
-	})
-	for _, step := range res.GetExplain().GetSteps() {
-		if step.GetName() == "fuse" {
-			var all int
-			_, err = fmt.Sscanf(step.GetDetail(), "%d candidates, %d scored by two models", &all, &n)
-		}
-	}
-	return n, err
 }

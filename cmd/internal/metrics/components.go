@@ -117,6 +117,8 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 			return s.Slots.Waiting
 		}),
 		gauge("granary_indexes", "Search indexes in memory.", func(s s) int64 { return s.Indexes.Indexes }),
+		gauge("granary_index_backfills", "Search indexes that wait for the rescoring model to embed their new chunks.",
+			func(s s) int64 { return s.Backfills }),
 		gauge("granary_index_memory_bytes", "Memory used by search indexes, including merges and loads.",
 			func(s s) int64 { return s.Indexes.Held }),
 		gauge("granary_index_memory_limit_bytes", "Memory limit for search indexes (memory.indexes).", func(s s) int64 {

@@ -34,12 +34,13 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
 	binary, absErr := filepath.Abs(binary)
-	port, err := porttest.Reserve(ctx, 1)
+	port, err := porttest.Reserve(ctx, 2)
 	defer port.Release()
 	if err := errors.Join(absErr, err, os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
 	url, logPath := "http://"+port.Addr(), filepath.Join(dir, "server.log")
+	metrics := fmt.Sprintf("127.0.0.1:%d", port.Port+1)
 	_ = os.Remove(logPath) // left by an earlier run, if any
 	// Detach from ctx, so that the server is always stopped gracefully.
 	cmd := exec.CommandContext(
@@ -52,7 +53,7 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		"--listen",
 		port.Addr(),
 		"--metrics",
-		"127.0.0.1:0",
+		metrics,
 	)
 	cmd.Args = append(cmd.Args, flags...)
 	process, err := childproc.Start(cmd, logPath)
@@ -79,7 +80,7 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 	}
 	defer c.Close()
 
-	c.PID, c.binary = process.PID(), binary
+	c.PID, c.binary, c.metricsURL = process.PID(), binary, "http://"+metrics+"/metrics"
 	c.flags = []string{"--server", url, "--token-file", filepath.Join(dir, "dev-token")}
 	return use(c)
 }
@@ -99,9 +100,10 @@ type Client struct {
 	Answers   granaryv1connect.AskServiceClient
 
 	// Of a server that [Run] has started.
-	PID    int
-	binary string
-	flags  []string
+	PID        int
+	binary     string
+	flags      []string
+	metricsURL string
 }
 
 // Dial returns a client of the server at url. The caller must close it.
