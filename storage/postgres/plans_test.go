@@ -19,8 +19,10 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// wholeTableFiles read all rows on purpose, or run before the schema exists.
-var wholeTableFiles = []string{"backup.go", "inspect.go", "restore.go", "roles.go", "schema.go"}
+// wholeTableFiles read all rows on purpose, read only the catalog, or run before the schema exists.
+var wholeTableFiles = []string{
+	"backup.go", "inspect.go", "isolate.go", "namespace.go", "restore.go", "roles.go", "schema.go",
+}
 
 // exception accepts a waste, given as a regular expression, in the statements that contain a text.
 type exception struct{ statement, waste string }
