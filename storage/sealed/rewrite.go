@@ -147,10 +147,11 @@ func (s *Store) rewriteResponseRow(
 	}
 
 	requestHash, response, _ := cutText(plain)
-	if response, err = rewrite(response); err != nil || response == nil {
+	rewritten, err := rewrite(response)
+	if err != nil || rewritten == nil || bytes.Equal(rewritten, response) {
 		return nil, err
 	}
-	return append(appendText(nil, string(requestHash)), response...), nil
+	return append(appendText(nil, string(requestHash)), rewritten...), nil
 }
 
 // replaceRows encrypts and stores new values. It reports a conflict if a row has changed since it was read, as it

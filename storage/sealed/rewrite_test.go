@@ -76,5 +76,19 @@ func TestM4_AllResponsesOfOneGrainAreRewritten(t *testing.T) {
 				}
 			}
 		}
+
+		// Each erasure of a reused ID matches the responses that the earlier ones have redacted.
+		firstRowOfB := func() []byte {
+			id := grain("acme", "b")
+			after := []string{id.Kind, id.ID, "", "", ""}
+			rows, err := s.SealedRows(t.Context(), id.Tenant, storeapi.SealedResponses, nil, after, 1)
+			check(t, err)
+			return rows[0].Data
+		}
+		before := firstRowOfB()
+		check(t, s.RewriteResponses(t.Context(), grain("acme", "b"), capitalize))
+		if !bytes.Equal(firstRowOfB(), before) {
+			t.Error("an unchanged response was written again")
+		}
 	})
 }
