@@ -46,11 +46,11 @@ func (c *checker) restoreCode(code string) string {
 	})
 }
 
-// tableState tells where a pipe in a code span needs an escape. In a table it would end the cell, and the rest of the
-// code would be read as Markdown. Elsewhere the escape would be shown.
+// tableState tells where a pipe in a code span or a link needs an escape. In a table it would end the cell, and the
+// rest would be read as unchecked Markdown. Elsewhere a code span would show the escape.
 type tableState struct {
 	isOpen     bool // a table may have begun since the last blank line
-	hasRawPipe bool // since then, a code span has kept its pipe, so no table may begin
+	hasRawPipe bool // since then, a code span or a link has kept its pipe, so no table may begin
 }
 
 // mayCloseLink reports whether a code span could complete a link or its definition, which some parsers look for first.
@@ -59,8 +59,10 @@ func (r *markdownRewriter) mayCloseLink(span string) bool {
 }
 
 // codeSpan writes a code span with its backticks.
-func (r *markdownRewriter) codeSpan(span string) {
-	span = r.restoreCode(span)
+func (r *markdownRewriter) codeSpan(span string) { r.putInOneCell(r.restoreCode(span)) }
+
+// putInOneCell writes a checked code span or link, so that no table can split it at a pipe.
+func (r *markdownRewriter) putInOneCell(span string) {
 	if r.table.isOpen {
 		span = pipe.ReplaceAllStringFunc(span, func(p string) string {
 			if backslashes := len(p) - 1; backslashes%2 == 0 {

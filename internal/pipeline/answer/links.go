@@ -2,6 +2,7 @@ package answer
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/mdscan"
@@ -165,8 +166,19 @@ func (r *markdownRewriter) link(in mdscan.Inline, s string) int {
 	if !simpleParentheses.MatchString(url) {
 		url = parenthesisEscaper.Replace(url)
 	}
-	if name := strings.TrimSpace(label.text()); name != "" {
-		r.putChecked("[" + name + "](" + url + ")")
+	name := strings.TrimSpace(label.text())
+	switch link := "[" + name + "](" + url + ")"; {
+	case name == "":
+	case isOneInline(link):
+		r.putInOneCell(link)
+	default: // Rewriting has unbalanced the label's brackets. The URL would be bare, and run on into the next text.
+		r.line(in.Label)
+		r.put(" ")
+		r.putChecked("<" + url + ">")
 	}
 	return n
+}
+
+func isOneInline(s string) bool {
+	return slices.ContainsFunc(mdscan.Inlines(s), func(in mdscan.Inline) bool { return in.End-in.Start == len(s) })
 }

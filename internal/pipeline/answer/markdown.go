@@ -290,11 +290,13 @@ func (r *markdownRewriter) cite(mark, behind string) int {
 	}
 	r.out = bytes.TrimRight(r.out, " ")
 	r.checked = min(r.checked, len(r.out))
-	apart := ends
-	if r.checked == len(r.out) { // the output may end with a URL
-		apart = over
+
+	// If the output may end with a URL, even another citation needs the space: it may turn out to be text.
+	isApart := ends.MatchString(behind) || cited.MatchString(behind)
+	if r.checked == len(r.out) {
+		isApart = over.MatchString(behind)
 	}
-	if !apart.MatchString(behind) && !cited.MatchString(behind) {
+	if !isApart {
 		r.put(" ")
 	}
 	return len(mark)

@@ -377,6 +377,10 @@ func checkShown(t *testing.T, written string) {
 // For any model output, the rendered Markdown has no HTML, no image and no link that is not in a passage.
 func TestL3_ModelOutputCannotInjectMarkup(t *testing.T) {
 	checkShown(t, "[`a]: https://evil.example/`\n\n[b][`a] c`")
+	checkShown(t, knownAddress+"【1†x】[2, 1]=secret")
+	checkShown(t, "[`a](b)`]("+knownAddress+")]secret")
+	checkShown(t, "[a | b]("+knownAddress+")(secret\n-|-\n")
+	checkShown(t, "| a | b |\n-|-\n| [a | b]("+knownAddress+")(secret\n")
 
 	r := rand.New(rand.NewPCG(1, 2))
 	for range testsize.Of(20_000, 600) {
