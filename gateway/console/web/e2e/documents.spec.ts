@@ -216,8 +216,10 @@ test("J1: URLs are added, and a document says why it waits and until when @long"
     await act(page, "Cancel processing");
     await expect(row(page, "/busy")).toContainText("cancelled");
 
-    // Exceed the limit, even if its one-minute window resets meanwhile.
-    for (let n = 0; n < 400; n++) {
+    // Exceed the limit, even if 20 documents share each operation and the one-minute window resets meanwhile.
+    const limitOverrides = { vectorOperationsPerMinute: 2 };
+    await server.operator().call("TenantAdminService/UpdateTenant", { name: tenant.tenant, limitOverrides });
+    for (let n = 0; n < 200; n++) {
       await add(tenant, `barn-${n}.txt`, `Die Ernte liegt in der Scheune ${n}.`);
     }
     await page.getByRole("button", { name: /^processing/ }).click();

@@ -84,7 +84,7 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule @l
   await page.getByRole("textbox", { name: /^ID/ }).fill("payroll");
   await page.getByLabel("Allow").fill("group:finance\n\nnobody");
   await confirm(page, "Save");
-  await page.getByRole("link", { name: "Documents" }).click();
+  await page.getByRole("link", { name: "Documents", exact: true }).click();
   await button(page, "Restrict access").click();
   await page.getByLabel("Named rule").fill("payroll");
   await confirm(page, "Apply");
