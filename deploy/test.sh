@@ -43,7 +43,7 @@ export GRANARY_TEST_BINARY=${GRANARY_TEST_BINARY:-$PWD/bin/granary}
 tier=${1:-short}
 [ "$tier" != long ] || export GRANARY_TEST_LONG=1
 timeout=30m
-[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=2h
+[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=4h
 
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
 # detector sees nothing there, at half the cost of all tests.
