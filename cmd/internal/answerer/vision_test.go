@@ -11,10 +11,14 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestK9_TheLLMReadsHardPagesOnceAndWithinItsLimits(t *testing.T) {
+	if testsize.Race {
+		t.Skip("with the race detector, compiling the PDF module exceeds a parser's memory limit")
+	}
 	const name = "knowledgeBases/k/documents/scan"
 
 	w := start(t, node.AnswersConfig{}, func(c *node.Config) { c.OCR.Provider = "none" })
