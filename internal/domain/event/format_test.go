@@ -68,7 +68,7 @@ func jsonPaths(at string, typ reflect.Type) (paths []string) {
 // H3: what a release wrote can still be read, and nothing is added to a released format.
 func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
 	var released string
-	for format := 1; format <= kb.FormatSixth; format++ {
+	for format := 1; format <= kb.FormatSeventh; format++ {
 		list, err := os.ReadFile(fmt.Sprintf("../kb/formats/%d.txt", format))
 		if err != nil {
 			t.Fatal(err)
@@ -78,7 +78,7 @@ func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
 			t.Errorf("the events differ from released format %d: raise kb.FormatNewest", format)
 		}
 	}
-	const sum = "2dfbea26f73cbf9df79c56478e2f15f578d8dce8e5fc9d614619d6404ec8bec4"
+	const sum = "73194482ceb2864baf95c88cc80ac2eb1ee512689cffcbe193b1085444f55b5a"
 	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(released))); got != sum {
 		t.Errorf("the list of a released format was edited: its SHA-256 is %s", got)
 	}

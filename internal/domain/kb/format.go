@@ -29,7 +29,7 @@ const (
 	FormatFourth  = 4 // of release ea741f59
 	FormatFifth   = 5 // of release 6c5257ad
 	FormatSixth   = 6 // of release 604a1138
-	FormatSeventh = 7 // unreleased
+	FormatSeventh = 7 // of release bc0ef38d
 	FormatNewest  = 7 // the one that this code writes
 )
 
@@ -47,14 +47,17 @@ var (
 	formatFifth string
 	//go:embed formats/6.txt
 	formatSixth string
+	//go:embed formats/7.txt
+	formatSeventh string
 
 	releasedFormats = map[int]fieldSet{
-		FormatFirst:  fieldsOf(formatFirst),
-		FormatSecond: fieldsOf(formatSecond),
-		FormatThird:  fieldsOf(formatThird),
-		FormatFourth: fieldsOf(formatFourth),
-		FormatFifth:  fieldsOf(formatFifth),
-		FormatSixth:  fieldsOf(formatSixth),
+		FormatFirst:   fieldsOf(formatFirst),
+		FormatSecond:  fieldsOf(formatSecond),
+		FormatThird:   fieldsOf(formatThird),
+		FormatFourth:  fieldsOf(formatFourth),
+		FormatFifth:   fieldsOf(formatFifth),
+		FormatSixth:   fieldsOf(formatSixth),
+		FormatSeventh: fieldsOf(formatSeventh),
 	}
 )
 
