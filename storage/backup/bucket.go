@@ -191,7 +191,7 @@ func abortUploads(ctx context.Context, client *s3.Client, prefix string) error {
 func (b Bucket) names(ctx context.Context, prefix string) (names []string, err error) {
 	err = b.retrying().List(ctx, prefix, func(page []s3.Object) error {
 		for _, o := range page {
-			if !strings.Contains(o.Key, "/") {
+			if !strings.Contains(strings.TrimPrefix(o.Key, prefix), "/") {
 				names = append(names, o.Key)
 			}
 		}
@@ -227,6 +227,13 @@ func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 
 func (b Bucket) archivedError(name string) error {
 	return fmt.Errorf("%s: %w", b.Client.URL(name), ErrArchived)
+}
+
+// ledgerFolder is a subfolder, because objects cannot be backdated.
+func (Bucket) ledgerFolder() string { return ledgerSubfolder }
+
+func (b Bucket) createLedger(ctx context.Context, name string) (pendingFile, error) {
+	return b.create(ctx, name)
 }
 
 func (b Bucket) dataFolder() string { return dataFolderOf(b.StoreID) }

@@ -24,10 +24,14 @@ type Destination interface {
 	// discardInterrupted deletes the incomplete backups of this owner. The caller holds the [Lock].
 	discardInterrupted(ctx context.Context) error
 
-	// names lists the files that start with prefix, of any store and without those in subfolders.
+	// names lists the files that start with prefix, of any store. It looks only in the folder that prefix names.
 	names(ctx context.Context, prefix string) ([]string, error)
 	// discardUploads deletes what is left of the files with a prefix that were begun before a time, and never committed.
 	discardUploads(ctx context.Context, prefix string, before time.Time) error
+
+	// ledgerFolder returns the folder of new ledgers with a trailing slash, or "" for that of the backups.
+	ledgerFolder() string
+	createLedger(ctx context.Context, name string) (pendingFile, error)
 
 	// dataFolder returns the folder of the packs, with a trailing slash. listData returns its files by name.
 	dataFolder() string

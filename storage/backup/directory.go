@@ -130,19 +130,28 @@ func (d Directory) discardInterrupted(context.Context) error {
 }
 
 func (d Directory) names(_ context.Context, prefix string) (names []string, err error) {
-	entries, err := os.ReadDir(d.Path)
+	folder, _ := filepath.Split(prefix)
+	entries, err := os.ReadDir(filepath.Join(d.Path, folder))
+	if folder != "" && errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
 	for _, e := range entries {
 		isFile := e.Type().IsRegular() || e.Type() == fs.ModeSymlink
-		if isFile && strings.HasPrefix(e.Name(), prefix) {
-			names = append(names, e.Name())
+		if name := folder + e.Name(); isFile && strings.HasPrefix(name, prefix) {
+			names = append(names, name)
 		}
 	}
 	return names, err
 }
 
 func (d Directory) discardUploads(ctx context.Context, prefix string, before time.Time) error {
-	names, err := d.names(ctx, prefix)
+	names, err := d.names(ctx, "")
 	for _, name := range names {
+		if !strings.HasPrefix(strings.TrimPrefix(name, hiddenPrefix), prefix) {
+			continue
+		}
+
 		info, statErr := os.Stat(filepath.Join(d.Path, name))
 		if statErr == nil && strings.HasSuffix(name, partialSuffix) && info.ModTime().Before(before) {
 			err = errors.Join(err, d.remove(ctx, name))

@@ -14,13 +14,20 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-const ledgerSuffix = ".ledger"
+const (
+	ledgerSuffix = ".ledger"
+	// ledgerSubfolder has the ledgers of a [Bucket], and so of a directory that is a copy of one.
+	ledgerSubfolder = ".ledgers/"
+)
 
 // Ledgers keeps a recent ledger beside the backups of a schedule, so that a restore can tell what was erased and revoked
 // after its backup.
 //
-// A ledger is named granary-STORE.at-TIME.OWNER.ledger, so that no listing of backups or their packs includes it. It
-// shares no data and replaces only older ones, so it needs no [Lock], and never makes a backup wait.
+// Scripts copy the newest entry of the folder, so that must not be a ledger. Its name,
+// granary-STORE-0.at-TIME.OWNER.ledger, sorts before those of the backups. To keep it from being the newest by time, a
+// [Directory] backdates it, and a [Bucket] has it in a subfolder.
+//
+// A ledger shares no data and replaces only older ones, so it needs no [Lock], and never makes a backup wait.
 type Ledgers struct {
 	Schedule       *Schedule
 	Every          time.Duration
@@ -52,7 +59,9 @@ func (l *Ledgers) Run(ctx context.Context) {
 
 		// A listing that fails is reported by the write.
 		files, _ := l.list(ctx)
-		isRecent := func(f ledgerFile) bool { return f.isOwn && time.Since(f.Created).Abs() < l.Every }
+		isRecent := func(f ledgerFile) bool {
+			return f.isOwn && strings.HasPrefix(f.Name, l.prefix()) && time.Since(f.Created).Abs() < l.Every
+		}
 		if !slices.ContainsFunc(files, isRecent) && !l.WriteNow(ctx) {
 			wait = min(l.Every, retryAfter)
 		}
@@ -91,7 +100,7 @@ func (l *Ledgers) writeAndPrune(ctx context.Context) error {
 	}
 	name := l.prefix() + now.Format(timeLayout) + l.ownSuffix()
 
-	f, err := to.create(ctx, name)
+	f, err := to.createLedger(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -102,7 +111,11 @@ func (l *Ledgers) writeAndPrune(ctx context.Context) error {
 		return errors.Join(err, to.remove(ctx, name))
 	}
 
-	return errors.Join(l.prune(ctx, files), to.discardUploads(ctx, l.prefix(), now.Add(-abandonedAfter)))
+	err = l.prune(ctx, files)
+	for _, prefix := range l.knownPrefixes() {
+		err = errors.Join(err, to.discardUploads(ctx, prefix, now.Add(-abandonedAfter)))
+	}
+	return err
 }
 
 func (l *Ledgers) write(ctx context.Context, out io.Writer) error {
@@ -152,18 +165,33 @@ func (l *Ledgers) prune(ctx context.Context, earlier []ledgerFile) error {
 }
 
 // list returns the store's ledgers.
-func (l *Ledgers) list(ctx context.Context) (files []ledgerFile, err error) {
-	names, err := l.Schedule.Directory.names(ctx, l.prefix())
-	for _, name := range names {
-		stamp, _, _ := strings.Cut(strings.TrimPrefix(name, l.prefix()), ".")
-		if created, err := time.Parse(timeLayout, stamp); err == nil && strings.HasSuffix(name, ledgerSuffix) {
-			isOwn := strings.HasSuffix(name, l.ownSuffix())
-			files = append(files, ledgerFile{File{Name: name, Created: created}, isOwn})
+func (l *Ledgers) list(ctx context.Context) ([]ledgerFile, error) {
+	var files []ledgerFile
+	for _, prefix := range l.knownPrefixes() {
+		names, err := l.Schedule.Directory.names(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, name := range names {
+			stamp, _, _ := strings.Cut(strings.TrimPrefix(name, prefix), ".")
+			if created, err := time.Parse(timeLayout, stamp); err == nil && strings.HasSuffix(name, ledgerSuffix) {
+				isOwn := strings.HasSuffix(name, l.ownSuffix())
+				files = append(files, ledgerFile{File{Name: name, Created: created}, isOwn})
+			}
 		}
 	}
-	return files, err
+	return files, nil
 }
 
-func (l *Ledgers) prefix() string { return filePrefix + l.StoreID + ".at-" }
+// prefix returns what precedes the time in the name of a new ledger.
+func (l *Ledgers) prefix() string { return l.Schedule.Directory.ledgerFolder() + l.basePrefix() }
+
+// knownPrefixes returns the prefixes of a directory, of a bucket, and of release 0.7.0.
+func (l *Ledgers) knownPrefixes() []string {
+	return []string{l.basePrefix(), ledgerSubfolder + l.basePrefix(), filePrefix + l.StoreID + ".at-"}
+}
+
+func (l *Ledgers) basePrefix() string { return filePrefix + l.StoreID + "-0.at-" }
 
 func (l *Ledgers) ownSuffix() string { return "." + ownerTag(l.Owner) + ledgerSuffix }

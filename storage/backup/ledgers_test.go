@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/s3/s3test"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -34,9 +36,16 @@ func (s *emptyStore) ClearRevival(context.Context) error {
 }
 
 func startEmptyStore(ctx context.Context, dir, owner string) *emptyStore {
+	s := newEmptyStore(backup.Directory{Path: dir, StoreID: "0a", Owner: owner}, owner)
+	go s.Schedule.Run(ctx)
+	go s.Run(ctx)
+	return s
+}
+
+func newEmptyStore(to backup.Destination, owner string) *emptyStore {
 	s := &emptyStore{}
 	schedule := &backup.Schedule{
-		Directory: backup.Directory{Path: dir, StoreID: "0a", Owner: owner},
+		Directory: to,
 		Every:     6 * time.Hour,
 		Keep:      2,
 		Paused:    s.isPaused.Load,
@@ -51,9 +60,6 @@ func startEmptyStore(ctx context.Context, dir, owner string) *emptyStore {
 		},
 	}
 	s.Ledgers = &backup.Ledgers{Schedule: schedule, Every: time.Hour, StoreID: "0a", Owner: owner, Revivals: s}
-
-	go schedule.Run(ctx)
-	go s.Run(ctx)
 	return s
 }
 
@@ -101,6 +107,61 @@ func TestScheduleKeepsTheLedgersThatARestoreNeeds_M4(t *testing.T) {
 		check(t, restored.ClearRevival(t.Context()))
 		expect(time.Hour, "14h")
 	})
+}
+
+// onlyLedger returns the name of the one ledger that a restore finds.
+func onlyLedger(t *testing.T, in backup.Destination) string {
+	t.Helper()
+	found, err := backup.FindSuccessors(t.Context(), in, "0a", time.Time{})
+	check(t, err)
+
+	found = slices.DeleteFunc(found, func(f backup.Successor) bool { return filepath.Ext(f.Name) != ".ledger" })
+	if len(found) != 1 || !found[0].IsScheduled {
+		t.Fatalf("a restore finds the ledgers %+v", found)
+	}
+	return found[0].Name
+}
+
+func TestNewestFileOfADirectoryIsABackup_O1_M4(t *testing.T) {
+	dir := backup.Directory{Path: t.TempDir()}
+	synctest.Test(t, func(t *testing.T) {
+		s := startEmptyStore(t.Context(), dir.Path, "original")
+		time.Sleep(90 * time.Second)
+
+		// A ledger of release 0.7.0 is found, and then replaced before its hour is over.
+		name := onlyLedger(t, dir)
+		legacy := strings.Replace(name, "-0.at-", ".at-", 1)
+		check(t, os.Rename(filepath.Join(dir.Path, name), filepath.Join(dir.Path, legacy)))
+		onlyLedger(t, dir)
+		time.Sleep(time.Minute)
+
+		ledger, err := os.Stat(filepath.Join(dir.Path, onlyLedger(t, dir)))
+		check(t, err)
+		newest, err := os.Stat(filepath.Join(dir.Path, s.Schedule.Status().Newest.Name))
+		check(t, err)
+		if ledger.Name() > newest.Name() || !ledger.ModTime().Before(newest.ModTime()) {
+			t.Errorf("%s of %v follows %s of %v", ledger.Name(), ledger.ModTime(), newest.Name(), newest.ModTime())
+		}
+	})
+}
+
+func TestFolderOfABucketHasOnlyBackups_O1_M4(t *testing.T) {
+	client := s3test.Client(t, s3test.Start(t).URL, "backups")
+	bucket := backup.Bucket{Client: client, StoreID: "0a"}
+	s := newEmptyStore(bucket, "original")
+
+	_, err := s.Schedule.RunNow(t.Context(), false)
+	check(t, err)
+	for range 2 {
+		if !s.WriteNow(t.Context()) {
+			t.Fatal("the ledger failed")
+		}
+	}
+
+	ledger, keys := onlyLedger(t, bucket), s3test.Keys(t, client, "")
+	if !strings.Contains(ledger, "/") || !slices.Equal(keys, []string{ledger, s.Schedule.Status().Newest.Name}) {
+		t.Errorf("the bucket has %q", keys)
+	}
 }
 
 func TestOnlyRemoteLocationsAreRefusedAsPaths_O1(t *testing.T) {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -10,7 +11,7 @@ import (
 
 // scheduledName matches the names of scheduled backups and ledgers, and captures the store's ID, the time, and a
 // ledger's owner.
-var scheduledName = regexp.MustCompile(`^` + filePrefix + `(\w+)(?:\.at)?-(\d{8}T\d{6}Z)\.(owner-\w+)?`)
+var scheduledName = regexp.MustCompile(`^` + filePrefix + `(\w+)(?:\.at|-0\.at)?-(\d{8}T\d{6}Z)\.(owner-\w+)?`)
 
 // A Successor is a ledger or backup that may continue the journals of an older backup. It is not verified.
 type Successor struct {
@@ -28,9 +29,13 @@ func FindSuccessors(ctx context.Context, in Destination, storeID string, after t
 		return nil, err
 	}
 
+	// The files beside the backup are of use even if the subfolder cannot be read.
+	inSubfolder, subfolderErr := in.names(ctx, ledgerSubfolder)
+	names = append(names, inSubfolder...)
+
 	var found []Successor
 	for _, name := range names {
-		match := scheduledName.FindStringSubmatch(name)
+		match := scheduledName.FindStringSubmatch(strings.TrimPrefix(name, ledgerSubfolder))
 		hasSuffix := strings.HasSuffix(name, ledgerSuffix) || strings.HasSuffix(name, fileSuffix)
 		if !hasSuffix || match != nil && match[1] != storeID || slices.Contains(names, name+partialSuffix) {
 			continue
@@ -48,7 +53,7 @@ func FindSuccessors(ctx context.Context, in Destination, storeID string, after t
 	}
 
 	slices.SortFunc(found, func(a, b Successor) int { return b.Created.Compare(a.Created) })
-	return found, ctx.Err()
+	return found, cmp.Or(ctx.Err(), subfolderErr)
 }
 
 func peekHeader(ctx context.Context, in Folder, name string) (Header, error) {
