@@ -6,7 +6,8 @@
 // Invariants:
 //   - Each row of a sheet is a header, or is in one of the lists of a [Table].
 //   - A row is a total only if it is declared so, or if two independent signs agree. One sign makes it doubtful, and
-//     it stays. signs.go has that rule.
+//     it stays. signs.go has that rule, and closing.go doubts a last row that it takes for data. Add no further
+//     rules: declarations cover the rest.
 //   - If a table has totals for a column, [Table.Checks] says whether the remaining rows agree with them.
 //
 // [Find] goes through these files in order: layout.go splits the sheet and finds the headers, totals.go and

@@ -39,6 +39,7 @@ func (f *finder) decide() {
 	}
 
 	f.totals = slices.DeleteFunc(f.totals, func(t total) bool { return f.verdicts[t.row] != isTotal })
+	f.doubtClosingRow()
 }
 
 // isNamedLikeTotal reports whether the label of a row that does not add up is worth a doubt. "Total Recall" is not,

@@ -3,6 +3,7 @@ package tablequery
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -54,7 +55,12 @@ func TestLedgersLoseNoRow_L8(t *testing.T) {
 			file := c.header + "\n" + strings.Join(lines, "\n")
 
 			got := run(t, "SELECT COUNT(*) FROM t", csvSource("t", file))
-			if got.Rows[0][0] != strconv.Itoa(len(lines)) || len(got.Warnings) > 0 && !c.mayWarn {
+
+			// The last row cannot be told from a closing balance.
+			doubtsOthers := slices.ContainsFunc(got.Warnings, func(warning string) bool {
+				return !strings.Contains(warning, fmt.Sprintf("a total: row %d (", len(lines)+1))
+			})
+			if got.Rows[0][0] != strconv.Itoa(len(lines)) || doubtsOthers && !c.mayWarn {
 				t.Fatalf("%v rows, with the notes %q, for\n%s", got.Rows, got.Notes, file)
 			}
 		}
@@ -196,4 +202,29 @@ func TestASumFormulaIsATotalAndAMergedNumberCountsOnce_L8(t *testing.T) {
 
 	book := Source{Table: "t", File: &File{MediaType: core.TypeXLSX, Data: data.Bytes()}}
 	check(t, run(t, "SELECT COUNT(*), SUM(fee) FROM t", book), "2|30", "row 4 (Both")
+}
+
+func TestAClosingRowNeverDoublesASumInSilence_L8(t *testing.T) {
+	const list = "day,k,n\n2026-05-04,Ink,120.50\n2026-05-11,Desk,310.27\n"
+	const closing, sum = "2026-05-31,Carried forward,430.77\n", "SELECT SUM(n) FROM t"
+
+	for _, c := range []struct{ file, sql, want, note string }{
+		{list + closing, sum, "861.54", "is 430.77 instead of 861.54"},
+		{list + "May 2026,,430.77\n", sum, "861.54", "is 430.77 instead"},
+		{list + "2026-05-12,Refund,-30\n2026-05-31,Balance,400.77\n", sum, "801.54", "is 400.77 instead"},
+		{list + closing + "2026-06-01,a,17.31\n2026-06-02,b,9.12\n2026-06-30,c,26.43\n", sum, "914.4", "row 7"},
+		{"day,n\n2026-05-04,-100\n2026-05-05,-200\n2026-05-31,-300\n", sum, "-600", "is -300 instead"},
+
+		{list + closing, "SELECT MIN(n) FROM t", "120.5", ""},
+		{list + "2026-05-31,Transfer,-430.77\n", "SELECT COUNT(*) FROM t", "3", ""},
+		{list + closing + "2026-06-01,Pen,2\n", sum, "863.54", ""},
+		{"day,n\n2026-05-04,1\n2026-05-05,2\n2026-05-06,3\n", sum, "6", ""},
+		{"day,n\n2026-05-03,70\n2026-05-04,10\n2026-05-05,20\n2026-05-06,30\n", sum, "130", ""},
+	} {
+		t.Run(c.want, func(t *testing.T) { check(t, run(t, c.sql, csvSource("t", c.file)), c.want, c.note) })
+	}
+
+	declared := csvSource("t", list+closing)
+	declared.Layouts = []settings.TableLayout{{NoTotals: true}}
+	check(t, run(t, sum, declared), "861.54", "")
 }
