@@ -8,7 +8,6 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestTablesAsPeopleSaveThem_N5(t *testing.T) {
@@ -221,23 +220,13 @@ func TestDeepOrWideRecordsAreRejectedCheaply_N5(t *testing.T) {
 	expectLines(t, convert(t, "a.csv", table, Roles{}), "more than 16384 fields", `2 "a"`, `3 "a"`)
 }
 
-func TestOnlyNewTablesReadPercentagesAndMergedNumbersAsSQLDoes_L8(t *testing.T) {
+func TestAWorkbookKeepsItsFractionsAndMergedNumbers_L8(t *testing.T) {
 	book := newWorkbook([]any{"text", "off", "fee"}, []any{"a", 0.15, "30"}, []any{"b", 0.075})
 	style, _ := book.NewStyle(&excelize.Style{NumFmt: 9})
 	book.SetCellStyle("Sheet1", "B2", "B3", style)
 	book.MergeCell("Sheet1", "C2", "C3")
 
-	fresh := convertWorkbook(t, book)
-	expectLines(t, fresh, `{"fee":30,"off":"15%"}`, `{"off":"7.5%"}`)
-
-	data, _ := book.WriteToBuffer()
-	stored := &File{Name: "book.xlsx", Data: data, Note: func(string) {}, Imported: []*v1.Document{
-		{Metadata: map[string]string{"text": "b", "off": "0.075", "fee": "30"}},
-		{Metadata: map[string]string{"text": "c"}},
-	}}
-	id := func(i int) string { return strings.Fields(fresh[i])[1] }
-	expectLines(t, convertFile(t, stored, Roles{}),
-		id(0)+` "a" {"fee":30,"off":0.15}`, id(1)+` "b" {"fee":30,"off":0.075}`)
+	expectLines(t, convertWorkbook(t, book), `{"fee":30,"off":0.15}`, `{"fee":30,"off":0.075}`)
 }
 
 func TestTheFirstBookingOfAFileIsNoHeader_L8(t *testing.T) {

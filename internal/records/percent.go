@@ -11,8 +11,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A new table has 15% as that text, from any kind of file: facets show it so, and filters, sorting and SQL read it
-// as 15. A table that has numbers keeps them, which for a workbook are fractions.
+// A workbook keeps its fractions, unless its table has texts such as 15% already.
 
 // setPercent writes a fraction of a workbook as the percentage that the sheet shows.
 func (t *table) setPercent(row *Row, name string) {
@@ -35,18 +34,9 @@ func (t *table) keepsFractions(name string) bool {
 		return keeps
 	}
 
-	hasNumber := func(d *v1.Document) bool {
-		_, err := strconv.ParseFloat(d.GetMetadata()[keyOf(name)], 64)
-		return err == nil
-	}
 	hasSign := func(d *v1.Document) bool { return strings.HasSuffix(d.GetMetadata()[keyOf(name)], "%") }
 
-	keeps = t.file.layout.TypeOf(name) == "" && slices.ContainsFunc(t.file.Imported, hasNumber) &&
-		!slices.ContainsFunc(t.file.Imported, hasSign)
-	if keeps {
-		t.file.Note(strconv.Quote(name) + " has 0.15 for 15%, because earlier imports stored numbers; " +
-			"to store 15, declare the column as a number")
-	}
+	keeps = t.file.layout.TypeOf(name) == "" && !slices.ContainsFunc(t.file.Imported, hasSign)
 	t.fractional[name] = keeps
 	return keeps
 }

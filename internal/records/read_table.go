@@ -49,7 +49,7 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 	if kind, _ := j.DetectArchive(); kind != core.KindXLSX {
 		return errFormat
 	}
-	t := &table{file: f, yield: yield, aligned: true, fractional: map[string]bool{}, repeats: map[string]bool{}}
+	t := &table{file: f, yield: yield, aligned: true, fractional: map[string]bool{}}
 	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []office.Cell) bool {
 		r := tableRow{line: row, number: row, sheetCells: cells}
 		for _, c := range cells {
@@ -96,7 +96,6 @@ type table struct {
 	leading    []core.Row // up to [SampleRows]
 	totals     declaredTotals
 	fractional map[string]bool // see [table.keepsFractions]
-	repeats    map[string]bool // see [table.repeatsMerged]
 	err        error           // of a declared header
 }
 
@@ -283,7 +282,7 @@ func (t *table) addSheetFields(row *Row, cells []office.Cell) {
 			row.fractions = append(row.fractions, name)
 		}
 
-		if c.Merged != "" && t.repeatsMerged(row, i, c.Merged) {
+		if c.Merged != "" {
 			row.Fields[name] = cellOf(strings.TrimSpace(c.Merged))
 			row.derived = append(row.derived, name)
 		}
