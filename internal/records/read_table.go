@@ -50,9 +50,12 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 		return errFormat
 	}
 	t := &table{file: f, yield: yield, aligned: true, fractional: map[string]bool{}}
-	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []office.Cell) bool {
+	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []core.Cell) bool {
 		r := tableRow{line: row, number: row, sheetCells: cells}
 		for _, c := range cells {
+			if c.IsMerged { // it makes neither a header nor a record of its row
+				c.Text = ""
+			}
 			r.cells = append(r.cells, c.Text)
 		}
 		return t.add(r)
@@ -105,7 +108,7 @@ type tableRow struct {
 	cells    []string // the last is not empty
 	unclosed bool
 
-	sheetCells []office.Cell // in a workbook
+	sheetCells []core.Cell // in a workbook
 }
 
 func (t *table) add(r tableRow) bool {
@@ -274,16 +277,16 @@ func (t *table) emit(r tableRow) {
 }
 
 // addSheetFields adds the values of merged cells and the addresses of links to a row of a workbook.
-func (t *table) addSheetFields(row *Row, cells []office.Cell) {
+func (t *table) addSheetFields(row *Row, cells []core.Cell) {
 	f := t.file
 	for i, c := range cells[:min(len(cells), len(f.columns))] {
 		name := f.columns[i]
-		if c.IsNumber && strings.Contains(c.Text, ".") && bareNumber.MatchString(c.Text) {
+		if c.Value != "" && strings.Contains(c.Text, ".") && bareNumber.MatchString(c.Text) {
 			row.fractions = append(row.fractions, name)
 		}
 
-		if c.Merged != "" {
-			row.Fields[name] = cellOf(strings.TrimSpace(c.Merged))
+		if c.IsMerged {
+			row.Fields[name] = cellOf(strings.TrimSpace(c.Text))
 			row.derived = append(row.derived, name)
 		}
 		if c.IsPercent {

@@ -16,24 +16,23 @@ type Cell struct {
 	Type Type
 }
 
-// CellOf converts a cell of a [core.Row]. A workbook's number gets its exact value, in the unit that is displayed.
-func CellOf(text string) Cell {
-	shown, value := core.CutValue(text)
-	shown = strings.TrimSpace(shown)
-	if value == "" {
+// CellOf converts a cell of a sheet. A workbook's number gets its exact value, in the unit that is displayed.
+func CellOf(c core.Cell) Cell {
+	shown := strings.TrimSpace(c.Text)
+	if c.Value == "" {
 		return Cell{Text: shown}
 	}
 
-	x, err := strconv.ParseFloat(value, 64)
+	x, err := strconv.ParseFloat(c.Value, 64)
 	switch {
 	case err != nil, celltext.HasLeadingZero(shown), strings.HasPrefix(shown, "~~"): // or it is struck out
 		return Cell{Text: shown}
-	case strings.Contains(shown, "%"):
+	case c.IsPercent:
 		return Cell{Text: celltext.FormatNumber(x*100) + "%", Type: Number}
 	}
 
 	n, _ := celltext.LoneNumber(shown)
-	return Cell{Text: value + n.Unit, Type: Number}
+	return Cell{Text: c.Value + n.Unit, Type: Number}
 }
 
 func (c Cell) number(notation celltext.NumberNotation) (celltext.Number, bool) {
@@ -49,9 +48,13 @@ func (c Cell) isNumber() bool {
 	return ok || c.Type == Number
 }
 
+func isNumberText(text string) bool { return CellOf(core.Cell{Text: text}).isNumber() }
+
 // IsFigure reports whether the text of a cell is a number or a date.
-func IsFigure(text string) bool {
-	c := CellOf(text)
+func IsFigure(text string) bool { return isFigureCell(core.Cell{Text: text}) }
+
+func isFigureCell(cell core.Cell) bool {
+	c := CellOf(cell)
 	return c.isNumber() || celltext.IsDate(c.Text)
 }
 
@@ -60,15 +63,7 @@ func TextAt(row []string, column int) string {
 	if column >= len(row) {
 		return ""
 	}
-	shown, _ := core.CutValue(row[column])
-	return strings.TrimSpace(shown)
-}
-
-func cellAt(row []string, column int) Cell {
-	if column >= len(row) {
-		return Cell{}
-	}
-	return CellOf(row[column])
+	return strings.TrimSpace(row[column])
 }
 
 // SampleCells is how many cells decide the format of a column.

@@ -26,7 +26,7 @@ func isDay(text string) bool { return celltext.IsDate(text) || looseDay.MatchStr
 
 // dayColumn returns the first column with a day if the row also has a number, and otherwise -1.
 func dayColumn(row []string) int {
-	if !slices.ContainsFunc(row, func(text string) bool { return CellOf(text).isNumber() && !isDay(text) }) {
+	if !slices.ContainsFunc(row, func(text string) bool { return isNumberText(text) && !isDay(text) }) {
 		return -1
 	}
 	return slices.IndexFunc(row, isDay)
@@ -48,13 +48,13 @@ func isLastBooking(texts [][]string, at int) bool {
 
 	row, footer := texts[at], texts[at+1:]
 	column := dayColumn(row)
-	isAmount := func(text string) bool { return CellOf(text).isNumber() && !isPeriod(text) }
+	isAmount := func(text string) bool { return isNumberText(text) && !isPeriod(text) }
 	if column < 0 || len(footer) > maxFooterRows || !slices.ContainsFunc(row, isAmount) {
 		return false
 	}
 
 	return !slices.ContainsFunc(footer, func(below []string) bool {
-		return core.Filled(below) >= core.Filled(row) || cellAt(below, column).isNumber() || IsDatedAmount(below)
+		return core.Filled(below) >= core.Filled(row) || isNumberText(TextAt(below, column)) || IsDatedAmount(below)
 	})
 }
 

@@ -54,7 +54,7 @@ func newGrid(rows []core.Row, header []string, width int, conventions *Conventio
 }
 
 func sampleOf(rows []core.Row, column int) []Cell {
-	return Sample(len(rows), func(i int) Cell { return cellAt(rows[i].Cells, column) })
+	return Sample(len(rows), func(i int) Cell { return CellOf(rows[i].Cell(column)) })
 }
 
 func readAmounts(rows []core.Row, column int, format Format) *amounts {
@@ -63,7 +63,7 @@ func readAmounts(rows []core.Row, column int, format Format) *amounts {
 	a := &amounts{column: column, values: make([]float64, len(rows))}
 	decimals := 0
 	for i, r := range rows {
-		plain, ok := format.ReadNumber(cellAt(r.Cells, column))
+		plain, ok := format.ReadNumber(CellOf(r.Cell(column)))
 		if !ok {
 			continue
 		}

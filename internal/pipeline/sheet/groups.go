@@ -52,7 +52,7 @@ func (f *finder) groupingOf(column, outer int) Grouping {
 			clear(seen)
 		}
 
-		name := cellAt(r.Cells, column)
+		name := CellOf(r.Cell(column))
 		switch {
 		case name.Text == "" && groups > 0:
 			empty++

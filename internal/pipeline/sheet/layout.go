@@ -43,7 +43,7 @@ func splitTables(rows []core.Row) (blocks []block) {
 // [FindHeader] looks at.
 func headerOf(rows []core.Row) Header {
 	lines := slices.IndexFunc(rows, func(r core.Row) bool {
-		return core.Filled(r.Cells) > 1 || slices.ContainsFunc(r.Cells, IsFigure)
+		return core.Filled(r.Cells) > 1 || r.Has(isFigureCell)
 	})
 
 	if lines >= core.MaxTitleRows {
@@ -139,7 +139,7 @@ func isMergedTitle(row []string) bool {
 	const minCells = 3
 
 	texts := slices.DeleteFunc(slices.Clone(row), func(text string) bool { return !core.HasText(text) })
-	return len(texts) >= minCells && len(slices.Compact(texts)) == 1 && !CellOf(texts[0]).isNumber()
+	return len(texts) >= minCells && len(slices.Compact(texts)) == 1 && !isNumberText(texts[0])
 }
 
 // blockWithHeader separates the titles and the header from the rows below them.
@@ -251,8 +251,8 @@ func (b block) endsBefore(at int) bool {
 
 	// A row of this table would have figures where the row above has.
 	hasFigures := false
-	for i, text := range above.Cells {
-		if !IsFigure(text) {
+	for i := range above.Cells {
+		if !isFigureCell(above.Cell(i)) {
 			continue
 		}
 		hasFigures = true
@@ -280,7 +280,9 @@ func (b block) repeatsHeader(row []string) bool {
 func (b block) otherHeaders() (headers []core.Row) {
 	const minSharedNames = 2
 
-	isData := func(r core.Row) bool { return slices.ContainsFunc(r.Cells, hasDigit) }
+	isData := func(r core.Row) bool {
+		return r.Has(func(c core.Cell) bool { return c.Value != "" || hasDigit(c.Text) })
+	}
 	isShared := func(name string) bool { return name != "" && slices.Contains(b.header, name) }
 
 	for at := 0; at+1 < len(b.rows); at++ {
@@ -351,7 +353,7 @@ func isSplitData(r core.Row) bool {
 	if NamesTotal(TextAt(r.Cells, 0)) {
 		return IsDatedAmount(r.Cells)
 	}
-	return slices.ContainsFunc(r.Cells, IsFigure) && !remarkStart.MatchString(TextAt(r.Cells, 0))
+	return r.Has(isFigureCell) && !remarkStart.MatchString(TextAt(r.Cells, 0))
 }
 
 // cutRemarks removes the lines of text below a table, such as its source. A number may be a total, or a part of one.
@@ -369,7 +371,10 @@ func cutRemarks(rows []core.Row, width int) (data, remarks []core.Row) {
 // isTitle reports whether a row is one text, or a number in the first column such as a year.
 func isTitle(r core.Row) bool {
 	at := slices.IndexFunc(r.Cells, core.HasText)
-	return core.Filled(r.Cells) == 1 && (at == 0 || !CellOf(r.Cells[at]).isNumber()) || isMergedTitle(r.Cells)
+	if core.Filled(r.Cells) == 1 {
+		return at == 0 || !CellOf(r.Cell(at)).isNumber()
+	}
+	return isMergedTitle(r.Cells) && !CellOf(r.Cell(at)).isNumber()
 }
 
 var pageMark = regexp.MustCompile(`(?i)\b(?:page|seite) \d|\bcont(?:inued|'d|\.)`)

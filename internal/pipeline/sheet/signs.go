@@ -24,7 +24,8 @@ func (f *finder) decide() {
 		}
 
 		addsUp := f.verdicts[row] >= isSum
-		hasTwoSigns := r.HasSumFormula || f.verdicts[row] == isTotal || addsUp && f.labels[row].namesSum() ||
+		hasFormula := r.Has(func(c core.Cell) bool { return c.IsSum })
+		hasTwoSigns := hasFormula || f.verdicts[row] == isTotal || addsUp && f.labels[row].namesSum() ||
 			f.labels[row] == labelTotal && f.isFooter(row) || f.isAverage(row)
 
 		switch {

@@ -66,9 +66,9 @@ func Find(rows []core.Row, layout settings.TableLayout) (tables []*Table) {
 // RemarksWithFigures returns the remarks that look like the rows of a table. One above a header is rather a fact
 // about the table, such as an account number.
 func (t *Table) RemarksWithFigures() []core.Row {
-	isNumber := func(text string) bool { return CellOf(text).isNumber() && !year.MatchString(text) }
+	isNumber := func(c core.Cell) bool { return CellOf(c).isNumber() && (c.Value != "" || !year.MatchString(c.Text)) }
 	rows := slices.DeleteFunc(slices.Clone(t.Remarks), func(r core.Row) bool {
-		return isTitle(r) || !slices.ContainsFunc(r.Cells, isNumber)
+		return isTitle(r) || !r.Has(isNumber)
 	})
 	if len(rows) < 2 && t.Header != nil {
 		return nil

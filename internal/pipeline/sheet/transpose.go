@@ -22,11 +22,11 @@ func (t *Table) Transposed() *Table {
 
 	b := block{firstRow: t.FirstRow, titles: t.Remarks}
 	for column := range t.Width {
-		turned := core.Row{Number: column + 1, Separator: t.Conventions.Separator, Cells: make([]string, len(rows))}
-		for i, r := range rows {
-			if column < len(r.Cells) {
-				turned.Cells[i] = r.Cells[column]
-			}
+		turned := core.Row{Number: column + 1, Separator: t.Conventions.Separator}
+		for _, r := range rows {
+			c := r.Cell(column)
+			turned.Cells = append(turned.Cells, c.Text)
+			turned.Stored = append(turned.Stored, &core.Stored{Value: c.Value, IsPercent: c.IsPercent})
 		}
 
 		switch {
@@ -55,7 +55,7 @@ func (t *Table) HasHeaderInFirstColumn() bool {
 		}
 		names[name] = true
 
-		values := Sample(len(r.Cells)-1, func(i int) Cell { return CellOf(r.Cells[i+1]) })
+		values := Sample(len(r.Cells)-1, func(i int) Cell { return CellOf(r.Cell(i + 1)) })
 		numbers := count(values, Cell.isNumber)
 		switch {
 		case numbers > 0 && numbers < len(values):

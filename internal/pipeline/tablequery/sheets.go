@@ -147,9 +147,7 @@ func (db *database) addFound(name string, s *sheet.Table, layout settings.TableL
 			c := t.addColumn(sheet.TextAt(s.Header, i))
 			c.isWanted = db.wants(c.name)
 			for n := 0; c.isWanted && n < len(rows); n++ {
-				if i < len(rows[n].Cells) {
-					c.set(n, sheet.CellOf(rows[n].Cells[i]))
-				}
+				c.set(n, sheet.CellOf(rows[n].Cell(i)))
 			}
 		}
 		db.addSectionColumn(t, s, rows)

@@ -61,7 +61,8 @@ func (s *odsSheet) readRow(w *core.XMLWalk) func(xml.StartElement, bool) error {
 		times := odfCount(row, "number-rows-repeated")
 		for _, c := range s.book.cells[first:] {
 			for i := range s.repeats(times) - 1 {
-				if err := s.book.put(s.row+1+i, int(c.column), c.text); err != nil {
+				c.row = int32(s.row + 1 + i)
+				if err := s.book.add(c); err != nil {
 					return err
 				}
 			}
@@ -110,13 +111,13 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 	if err != nil || text == "" {
 		return err
 	}
-	text = s.book.withValue(text, core.Attr(cell, "value"))
+	content := core.Cell{Text: text, Stored: storedNumber(text, core.Attr(cell, "value"))}
 	if cell.Name.Local != "table-cell" {
 		s.warn("text hidden under merged cells was skipped")
 		return nil
 	}
 	for i := range s.repeats(times) {
-		if err := s.book.put(s.row, column+i, text); err != nil {
+		if err := s.book.put(s.row, column+i, content); err != nil {
 			return err
 		}
 	}

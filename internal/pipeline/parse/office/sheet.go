@@ -32,16 +32,16 @@ type workbook struct {
 	merges    []cellRange
 	links     map[cellPosition]string // addresses of the cells with hyperlinks
 	asides    []string                // notes, text boxes
-	sumRows   map[int32]bool          // see [core.Row.HasSumFormula]
 	hasHeader bool                    // the sheet has a filter, so it has a header
 
-	sink  func(row, column int, cell Cell) error // if set, receives the cell values instead of cells
-	yield func(core.Row) error                   // see [core.Input.Rows]
+	sink  func(row, column int, cell core.Cell) error // if set, receives the cell values instead of cells
+	yield func(core.Row) error                        // see [core.Input.Rows]
 }
 
 type sheetCell struct {
 	row, column int32
 	text        string
+	stored      *core.Stored // nil for plain text, and unless the caller wants rows
 }
 
 // cellRange includes its last row and column.
@@ -59,7 +59,6 @@ func newWorkbook(j *core.Job) *workbook {
 		b:            j.NewBuilder(),
 		codes:        map[int]string{},
 		formats:      map[int]numberFormat{},
-		sumRows:      map[int32]bool{},
 		yield:        j.In.Rows,
 	}
 }
@@ -104,16 +103,18 @@ func (w *workbook) format(style int) numberFormat {
 	return f
 }
 
-func (w *workbook) number(v float64, style int) string {
-	return w.styled(plainText(w.show(w.format(style), v, plainNumber(v))), style)
+func (w *workbook) number(v float64, style int) core.Cell {
+	cell := w.show(w.format(style), v, plainNumber(v))
+	cell.Text = w.styled(plainText(cell.Text), style)
+	return cell
 }
 
 // writtenNumber formats a number that the file stores as text, which may have more digits than a float64.
-func (w *workbook) writtenNumber(text string, f numberFormat) string {
+func (w *workbook) writtenNumber(text string, f numberFormat) core.Cell {
 	text = strings.TrimSpace(text)
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		return text
+		return core.Cell{Text: text}
 	}
 	if len(text) <= 15 || strings.Trim(strings.TrimPrefix(text, "-"), "0123456789") != "" {
 		text = plainNumber(v)
@@ -122,12 +123,17 @@ func (w *workbook) writtenNumber(text string, f numberFormat) string {
 }
 
 // show formats a number. plain is the number without a format.
-func (w *workbook) show(f numberFormat, v float64, plain string) string {
-	shown := f.show(v, plain, w.date1904)
-	if isDate := len(f) > 0 && f[0].dateLetters != ""; isDate {
-		return shown
+func (w *workbook) show(f numberFormat, v float64, plain string) core.Cell {
+	cell := core.Cell{Text: f.show(v, plain, w.date1904)}
+	if isDate := len(f) > 0 && f[0].dateLetters != ""; !isDate {
+		cell.Stored = storedNumber(cell.Text, plain)
 	}
-	return w.withValue(shown, plain)
+	return cell
+}
+
+// storedNumber describes a number by its displayed text and its value, which may be empty.
+func storedNumber(shown, value string) core.Stored {
+	return core.Stored{Value: value, IsPercent: value != "" && strings.Contains(shown, "%")}
 }
 
 func (w *workbook) sharedText(i int) richText {
@@ -149,15 +155,32 @@ func errorCell(code byte) string {
 }
 
 // put sets a cell of the open sheet. Rows and columns count from 0.
-func (w *workbook) put(row, column int, text string) error {
-	if !core.HasText(text) {
+func (w *workbook) put(row, column int, cell core.Cell) error {
+	if !core.HasText(cell.Text) {
 		return nil
 	}
 	if w.sink != nil {
-		return w.sink(row, column, Cell{Text: text})
+		return w.sink(row, column, cell)
 	}
-	w.cells = append(w.cells, sheetCell{int32(row), int32(column), text})
-	return w.countText(len(text) + len(" | "))
+
+	c := sheetCell{row: int32(row), column: int32(column), text: cell.Text}
+	switch {
+	case w.yield == nil:
+		c.text = withLink(cell.Text, cell.Link)
+	case cell.Stored != core.Stored{}:
+		c.stored = new(cell.Stored)
+	}
+	return w.add(c)
+}
+
+func (w *workbook) add(c sheetCell) error {
+	w.cells = append(w.cells, c)
+
+	size := len(c.text) + len(" | ")
+	if c.stored != nil {
+		size += len(c.stored.Value)
+	}
+	return w.countText(size)
 }
 
 // aside buffers text that is added after the sheet's table.
@@ -296,11 +319,10 @@ type sheetLayout struct {
 
 // openRange is a merged range with its text, over the columns [from, to) of the layout.
 type openRange struct {
-	from, to int
-	bottom   int32
-	text     string
-
-	isPercent bool // see [Cell.IsPercent]
+	from, to    int
+	top, bottom int32
+	text        string
+	stored      *core.Stored
 }
 
 func (l *sheetLayout) place(column int32) int {
@@ -322,7 +344,7 @@ func (l *sheetLayout) row(cells []sheetCell) []string {
 	for ; len(l.waiting) > 0 && l.waiting[0].top <= at; l.waiting = l.waiting[1:] {
 		m := l.waiting[0]
 		if from, to := l.place(m.left), l.place(m.right+1); m.top == at && from < min(to, len(row)) && row[from] != "" {
-			l.open = append(l.open, openRange{from: from, to: to, bottom: m.bottom, text: row[from]})
+			l.open = append(l.open, openRange{from: from, to: to, top: at, bottom: m.bottom, text: row[from]})
 		}
 	}
 	l.open = slices.DeleteFunc(l.open, func(m openRange) bool { return m.bottom < at })

@@ -42,7 +42,7 @@ func TestNumbersOfSheetsKeepTheirDigitsAndDatesAreISO_K4(t *testing.T) {
 		{"yyyy-mm-dd", "59", "1900-02-28"},
 		{"yyyy-mm-dd", "4006381333931", "4006381333931"},
 	} {
-		if got := new(workbook).writtenNumber(c.value, parseNumberFormat(c.code)); got != c.want {
+		if got := new(workbook).writtenNumber(c.value, parseNumberFormat(c.code)).Text; got != c.want {
 			t.Errorf("%s as %s is %s, want %s", c.value, c.code, got, c.want)
 		}
 	}

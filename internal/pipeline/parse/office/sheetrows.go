@@ -10,18 +10,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// withValue adds the exact value of a number to its text, if the caller wants rows.
-func (w *workbook) withValue(shown, value string) string {
-	if w.yield == nil || value == "" {
-		return shown
-	}
-	return core.WithValue(shown, value)
-}
-
 // yieldRows passes the rows of the current sheet to [core.Input.Rows], without its empty columns.
 func (w *workbook) yieldRows(sheet string) error {
-	defer clear(w.sumRows)
-
 	l := w.newLayout()
 	for rest := w.cells; len(rest) > 0; {
 		end := slices.IndexFunc(rest, func(c sheetCell) bool { return c.row != rest[0].row })
@@ -35,9 +25,9 @@ func (w *workbook) yieldRows(sheet string) error {
 		if w.slots+l.slots > maxSlots {
 			return tooManySlots()
 		}
-		l.dropRepeatedNumbers(cells, own)
 
-		row := core.Row{Sheet: sheet, Number: int(own[0].row) + 1, Cells: cells, HasSumFormula: w.sumRows[own[0].row]}
+		row := core.Row{Sheet: sheet, Number: int(own[0].row) + 1, Cells: cells, Stored: l.storedOf(own, len(cells))}
+		dropRepeatedNumbers(row)
 		if err := w.yield(row); err != nil {
 			return err
 		}
@@ -47,29 +37,44 @@ func (w *workbook) yieldRows(sheet string) error {
 	return nil
 }
 
-// dropRepeatedNumbers removes the numbers that a row got from merged cells above it, so that a sum has each once.
-// A number in the first column, such as a year, labels its rows and stays.
-func (l *sheetLayout) dropRepeatedNumbers(cells []string, own []sheetCell) {
-	if len(l.open) == 0 {
-		return
+// storedOf returns [core.Row.Stored] for the row that was laid out last.
+func (l *sheetLayout) storedOf(own []sheetCell, width int) []*core.Stored {
+	stored, isOwn := make([]*core.Stored, width), make([]bool, width)
+	for _, c := range own {
+		at := l.place(c.column)
+		stored[at], isOwn[at] = c.stored, true
 	}
 
-	isOwn := make([]bool, len(cells))
-	for _, c := range own {
-		isOwn[l.place(c.column)] = true
+	for i := range l.open {
+		switch m := &l.open[i]; {
+		case m.top == own[0].row:
+			m.stored = new(repeated(core.Row{Stored: stored}.Cell(m.from).Stored))
+		case !isOwn[m.from]:
+			stored[m.from] = m.stored
+		}
 	}
-	for i := 1; i < len(cells); i++ {
-		if !isOwn[i] && IsAmount(cells[i]) {
-			cells[i] = ""
+	return stored
+}
+
+// repeated describes the further rows of a merged cell.
+func repeated(first core.Stored) core.Stored {
+	return core.Stored{Value: first.Value, IsPercent: first.IsPercent, IsMerged: true}
+}
+
+// dropRepeatedNumbers removes the numbers that a row got from merged cells above it, so that a sum has each once.
+// A number in the first column, such as a year, labels its rows and stays.
+func dropRepeatedNumbers(r core.Row) {
+	for i := 1; i < len(r.Cells); i++ {
+		if c := r.Cell(i); c.IsMerged && isAmount(c) {
+			r.Cells[i], r.Stored[i] = "", nil
 		}
 	}
 }
 
-// IsAmount reports whether a cell is a number, even if the workbook stores it as text.
-func IsAmount(cell string) bool {
-	shown, value := core.CutValue(cell)
-	_, isNumber := celltext.LoneNumber(strings.TrimSpace(shown))
-	return isNumber || value != ""
+// isAmount reports whether a cell is a number, even if the workbook stores it as text.
+func isAmount(c core.Cell) bool {
+	_, isNumber := celltext.LoneNumber(strings.TrimSpace(c.Text))
+	return isNumber || c.Value != ""
 }
 
 var sumFormula = regexp.MustCompile(`(?i)^[=+]*(?:SUM\(|SUBTOTAL\((?:10)?9, ?)([$A-Z0-9]+:[$A-Z0-9]+)\)$`)

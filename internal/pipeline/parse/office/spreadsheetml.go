@@ -156,20 +156,21 @@ func (s *sheetML) cell(c xml.StartElement, row, column int, style string) error 
 	valued := false
 	err := s.walk.Children(func(e xml.StartElement) error {
 		text, err := s.walk.InnerText()
+		cell := core.Cell{Text: text}
 		switch kind := core.Attr(e, "Type"); {
 		case e.Name.Local == "Comment":
 			return errors.Join(err, s.comment(row, column, core.Attr(e, "Author"), text))
 		case e.Name.Local != "Data":
 			return err
 		case kind == "Number":
-			text = s.writtenNumber(text, s.format(s.byName[style]))
+			cell = s.writtenNumber(text, s.format(s.byName[style]))
 		case kind == "DateTime":
-			text = isoCell(text)
+			cell.Text = isoCell(text)
 		case kind == "Boolean":
-			text = boolCell(core.XMLTrue(text))
+			cell.Text = boolCell(core.XMLTrue(text))
 		}
 		valued = true
-		return errors.Join(err, s.put(row, column, text))
+		return errors.Join(err, s.put(row, column, cell))
 	})
 	if !valued && core.Attr(c, "Formula") != "" {
 		s.warn(warnNoResults)

@@ -230,7 +230,7 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 		x.resultAt = sheetCell{row: int32(row), column: int32(column)}
 		return x.put(row, column, x.cell(r))
 	case biffString:
-		return x.put(int(x.resultAt.row), int(x.resultAt.column), x.text(r, r.u16()))
+		return x.put(int(x.resultAt.row), int(x.resultAt.column), core.Cell{Text: x.text(r, r.u16())})
 	case biffMulRk:
 		for row, column := r.u16(), r.u16(); len(r.data) >= 6; column++ {
 			style := r.u16()
@@ -256,13 +256,13 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 }
 
 // cell reads the part of a cell record after its row and column.
-func (x *xlsReader) cell(r *sheetRecord) string {
+func (x *xlsReader) cell(r *sheetRecord) core.Cell {
 	style := r.u16()
 	switch r.kind {
 	case biffLabelSst:
-		return x.styled(x.sharedText(r.i32()), style)
+		return core.Cell{Text: x.styled(x.sharedText(r.i32()), style)}
 	case biffLabel, biffRString:
-		return x.styled(plainText(x.text(r, r.u16())), style)
+		return core.Cell{Text: x.styled(plainText(x.text(r, r.u16())), style)}
 	case biffNumber:
 		return x.number(r.float(), style)
 	case biffRk:
@@ -270,20 +270,20 @@ func (x *xlsReader) cell(r *sheetRecord) string {
 	case biffBoolErr:
 		value := r.u8()
 		if r.u8() != 0 {
-			return errorCell(byte(value))
+			return core.Cell{Text: errorCell(byte(value))}
 		}
-		return boolCell(value != 0)
+		return core.Cell{Text: boolCell(value != 0)}
 	}
 	// A formula's result is a float64, or a type and a value encoded in a NaN.
 	switch result := r.unsigned(8); {
 	case result>>48 != 0xFFFF:
 		return x.number(math.Float64frombits(result), style)
 	case byte(result) == 1:
-		return boolCell(byte(result>>16) != 0)
+		return core.Cell{Text: boolCell(byte(result>>16) != 0)}
 	case byte(result) == 2:
-		return errorCell(byte(result >> 16))
+		return core.Cell{Text: errorCell(byte(result >> 16))}
 	}
-	return ""
+	return core.Cell{}
 }
 
 // nonCellRecord reads comments, text boxes, chart text, headers and footers.

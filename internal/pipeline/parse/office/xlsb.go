@@ -180,7 +180,7 @@ func (x xlsbReader) sheetCells(part string) error {
 }
 
 // cell reads the part of a cell record after its column.
-func (x xlsbReader) cell(r *sheetRecord, kind int) string {
+func (x xlsbReader) cell(r *sheetRecord, kind int) core.Cell {
 	style := r.i32() & 0xFFFFFF
 	switch kind {
 	case brtCellRk:
@@ -188,17 +188,17 @@ func (x xlsbReader) cell(r *sheetRecord, kind int) string {
 	case brtCellReal, brtFmlaNum:
 		return x.number(r.float(), style)
 	case brtCellError, brtFmlaError:
-		return errorCell(byte(r.u8()))
+		return core.Cell{Text: errorCell(byte(r.u8()))}
 	case brtCellBool, brtFmlaBool:
-		return boolCell(r.u8() != 0)
+		return core.Cell{Text: boolCell(r.u8() != 0)}
 	case brtCellSt, brtFmlaString:
-		return x.styled(plainText(r.wide()), style)
+		return core.Cell{Text: x.styled(plainText(r.wide()), style)}
 	case brtCellRString:
-		return x.styled(x.richText(r), style)
+		return core.Cell{Text: x.styled(x.richText(r), style)}
 	case brtCellIsst:
-		return x.styled(x.sharedText(r.i32()), style)
+		return core.Cell{Text: x.styled(x.sharedText(r.i32()), style)}
 	}
-	return ""
+	return core.Cell{}
 }
 
 func (x xlsbReader) comments(part string) error {

@@ -229,11 +229,11 @@ func (x xlsxReader) sheetCells(part string) error {
 			if r, c, ok := cellAddress(core.Attr(e, "r")); ok {
 				row, column = r, c
 			}
-			cell, err := x.cell(w, e)
+			cell, err := x.cell(w, e, column)
 			if err != nil {
 				return err
 			}
-			return x.putCell(row, column, cell)
+			return x.put(row, column, cell)
 		case "mergeCell":
 			if ref := core.Attr(e, "ref"); strings.Contains(ref, ":") {
 				if cells, ok := parseRange(ref); ok {
@@ -267,22 +267,8 @@ func (x xlsxReader) sheetCells(part string) error {
 	return x.appendLinks()
 }
 
-// putCell is [workbook.put] for a cell that may be a number or have a link.
-func (x xlsxReader) putCell(row, column int, cell Cell) error {
-	if x.sink != nil && core.HasText(cell.Text) {
-		return x.sink(row, column, cell)
-	}
-	if x.yield != nil {
-		cell.Link = ""
-		if sumsColumn(cell.formula, column) {
-			x.sumRows[int32(row)] = true
-		}
-	}
-	return x.put(row, column, withLink(cell.Text, cell.Link))
-}
-
 // cell reads the rest of a cell.
-func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
+func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement, column int) (core.Cell, error) {
 	var value, formula string
 	var inline richText
 	hasFormula := false
@@ -299,10 +285,10 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
 		return err
 	})
 	if err != nil {
-		return Cell{}, err
+		return core.Cell{}, err
 	}
 
-	cell := Cell{formula: formula}
+	var cell core.Cell
 	style := core.XMLInt(core.Attr(c, "s"), 0)
 	switch kind := core.Attr(c, "t"); {
 	case inline.text != "":
@@ -318,13 +304,14 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
 	case kind == "d":
 		cell.Text = isoCell(value)
 	case kind == "" || kind == "n":
-		cell.Text = x.styled(plainText(x.writtenNumber(value, x.format(style))), style)
-		cell.IsNumber = true
-		cell.IsPercent = x.sink != nil && x.isPercent(style)
+		cell = x.writtenNumber(value, x.format(style))
+		cell.Text = x.styled(plainText(cell.Text), style)
+		cell.IsPercent = cell.IsPercent || x.sink != nil && x.isPercent(style) // a sink gets numbers without formats
 	default:
 		cell.Text = x.styled(plainText(unescapeCell(value)), style)
 	}
 
+	cell.IsSum = x.yield != nil && sumsColumn(formula, column)
 	cell.Link = linkBehind(cell.Text, formulaLink(formula))
 	return cell, nil
 }

@@ -16,27 +16,15 @@ const maxColumns = 1 << 14
 
 var errRowsRead = errors.New("office: the rows were read")
 
-// Cell is a cell of a sheet.
-type Cell struct {
-	Text     string
-	IsNumber bool   // the workbook stores a number, which Text has with a decimal point or as a date
-	Link     string // the address behind the text
-	Merged   string // for an empty cell: the text of the cell above that is merged over it
-
-	IsPercent bool // Text or Merged is a fraction that is shown as a percentage
-
-	formula string
-}
-
 // ReadXLSXRows streams the values in one sheet until yield returns false. choose gets the names of the visible
 // sheets. Rows count from 1. Numbers lose their formats, except dates and leading zeros.
 func ReadXLSXRows(
 	j *core.Job,
 	choose func(names []string) (int, error),
-	yield func(row int, cells []Cell) bool,
+	yield func(row int, cells []core.Cell) bool,
 ) (warnings []string, err error) {
 	x := xlsxReader{newWorkbook(j)}
-	x.sink = func(int, int, Cell) error { return nil } // until the rows are streamed
+	x.sink = func(int, int, core.Cell) error { return nil } // until the rows are streamed
 
 	book := func(part string) ([]packedSheet, error) {
 		sheets, err := x.book(part)
@@ -61,7 +49,7 @@ func ReadXLSXRows(
 }
 
 // streamRows yields the rows of a sheet, and returns errRowsRead.
-func (x xlsxReader) streamRows(part string, yield func(row int, cells []Cell) bool) error {
+func (x xlsxReader) streamRows(part string, yield func(row int, cells []core.Cell) bool) error {
 	// Merged ranges and links follow the cells, so a sheet that has any is read twice.
 	readTwice, err := x.mentions(part, "mergeCell", "hyperlink")
 	if err == nil && readTwice {
@@ -75,8 +63,8 @@ func (x xlsxReader) streamRows(part string, yield func(row int, cells []Cell) bo
 	x.merges = nil
 
 	openRow := 0
-	var cells []Cell
-	x.sink = func(row, column int, cell Cell) error {
+	var cells []core.Cell
+	x.sink = func(row, column int, cell core.Cell) error {
 		if row != openRow {
 			if !yield(openRow+1, merges.fill(openRow, cells)) {
 				return errRowsRead
@@ -128,18 +116,23 @@ func (x xlsxReader) mentions(part string, words ...string) (bool, error) {
 }
 
 // withColumn extends a row so that it has the column.
-func withColumn(cells []Cell, column int) []Cell {
-	return append(cells, make([]Cell, max(0, column+1-len(cells)))...)
+func withColumn(cells []core.Cell, column int) []core.Cell {
+	return append(cells, make([]core.Cell, max(0, column+1-len(cells)))...)
 }
 
 // verticalMerges carries the texts of merged cells down the rows.
 type verticalMerges struct {
 	bottoms map[cellPosition]int32 // last row of each range, by its first cell
-	open    map[int]openRange      // by column
+	open    map[int]mergedCell     // by column
+}
+
+type mergedCell struct {
+	core.Cell
+	bottom int32
 }
 
 func newVerticalMerges(ranges []cellRange) *verticalMerges {
-	m := &verticalMerges{bottoms: make(map[cellPosition]int32), open: make(map[int]openRange)}
+	m := &verticalMerges{bottoms: make(map[cellPosition]int32), open: make(map[int]mergedCell)}
 	for _, r := range ranges {
 		if r.bottom > r.top {
 			m.bottoms[cellPosition{r.top, r.left}] = r.bottom
@@ -148,8 +141,8 @@ func newVerticalMerges(ranges []cellRange) *verticalMerges {
 	return m
 }
 
-// fill sets Merged in the cells of a row. Rows must come in order.
-func (m *verticalMerges) fill(row int, cells []Cell) []Cell {
+// fill repeats the merged cells above in a row. Rows must come in order.
+func (m *verticalMerges) fill(row int, cells []core.Cell) []core.Cell {
 	for column, r := range m.open {
 		if int(r.bottom) < row {
 			delete(m.open, column)
@@ -158,13 +151,13 @@ func (m *verticalMerges) fill(row int, cells []Cell) []Cell {
 
 		cells = withColumn(cells, column)
 		if cells[column].Text == "" {
-			cells[column].Merged, cells[column].IsPercent = r.text, r.isPercent
+			cells[column] = r.Cell
 		}
 	}
 
 	for column, cell := range cells {
-		if bottom, ok := m.bottoms[cellPosition{int32(row), int32(column)}]; ok && cell.Text != "" {
-			m.open[column] = openRange{bottom: bottom, text: cell.Text, isPercent: cell.IsPercent}
+		if bottom, ok := m.bottoms[cellPosition{int32(row), int32(column)}]; ok && cell.Text != "" && !cell.IsMerged {
+			m.open[column] = mergedCell{core.Cell{Text: cell.Text, Stored: repeated(cell.Stored)}, bottom}
 		}
 	}
 	return cells
