@@ -33,9 +33,12 @@ func (f *finder) closesTable(row int, above []int) bool {
 		a := f.amounts[i]
 		x, alike := a.values[row], a.withSignOf(row, above)
 
-		isCounting := len(alike) == 2 && a.step == 1 && math.Abs(x) < 10 // as in 1, 2, 3
+		// Two parts often add up by chance, as in 1, 2, 3. Only for a booking has nothing weighed that yet.
+		isSmall := a.step == 1 && math.Abs(x) < 10
+		isChance := len(alike) == 2 && (isSmall || !f.isBooking(row, evidence{}))
+
 		switch {
-		case len(alike) < 2, isCounting:
+		case len(alike) < 2, isChance:
 		case a.addsUp(x, a.sum(alike), len(alike)):
 			e.add(x, a.partsOf(alike))
 		case a.addsUp(x, a.sum(above), len(above)):
@@ -45,10 +48,10 @@ func (f *finder) closesTable(row int, above []int) bool {
 	return len(e.witnesses) > 0 && (quorum*e.matched >= e.amounts || e.bits() >= likelyBits)
 }
 
-// closesRun reports whether a row adds up the last rows of its own sign, such as those of a month. Among so many
+// closesRun reports whether a dated row adds up the last rows of its own sign, such as those of a month. Among so many
 // runs, one of small or round numbers matches by chance, and a payment is meant to match.
 func (f *finder) closesRun(row int, above []int) bool {
-	if f.namesBooking(row) {
+	if f.namesBooking(row) || !f.isBooking(row, evidence{}) {
 		return false
 	}
 
