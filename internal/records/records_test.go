@@ -179,7 +179,7 @@ func TestAWorkbookYieldsValuesWithoutTheirFormats_N5(t *testing.T) {
 	}
 	data, _ := book.WriteToBuffer()
 	expectLines(t, convert(t, "stdin", data.String(), Roles{}),
-		`4 7 "a" {"date":"2027-03-02T09:30:00Z","share":"12.34%","zip":"00501"} 2027-03-02`)
+		`4 7 "a" {"date":"2027-03-02T09:30:00Z","share":0.1234,"zip":"00501"} 2027-03-02`)
 }
 
 func TestQuotedValuesSpanTheReadBuffer(t *testing.T) {
