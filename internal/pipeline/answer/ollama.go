@@ -99,9 +99,10 @@ type ollamaRequest struct {
 	Think    any              `json:"think,omitempty"`
 	Options  map[string]any   `json:"options"`
 
-	// Unless these are false, Ollama drops the start of the prompt to make room for its end, or for the answer.
+	// Unless this is false, Ollama drops the start of the prompt to make room for its end. The related option shift
+	// keeps its default, because Ollama reloads the model whenever it differs from another application's. The window
+	// has room for the answer instead.
 	Truncate bool `json:"truncate"`
-	Shift    bool `json:"shift"`
 }
 
 type ollamaMessage struct {

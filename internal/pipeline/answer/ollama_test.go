@@ -79,7 +79,7 @@ func TestL3_OllamaGetsAWindowThatHoldsThePrompt(t *testing.T) {
 		}
 		_, sent, _ := strings.Cut(<-requests, `"options"`)
 		if !strings.Contains(sent, fmt.Sprintf(`"num_ctx":%d,`, c.want)) ||
-			!strings.Contains(sent, `"truncate":false,"shift":false`) {
+			!strings.Contains(sent, `"truncate":false`) || strings.Contains(sent, `"shift"`) {
 			t.Errorf("%s: sent %s", name, sent)
 		}
 	}
