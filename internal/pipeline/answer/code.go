@@ -29,9 +29,13 @@ func (c *checker) codeBlockAt(text string) *mdscan.Block {
 	return block
 }
 
-// codeBlock writes code as it is. Nothing in it is a link, so its URLs need no check.
+// codeBlock writes code as it is. Nothing in it is a link, so its URLs need no check, unless a client draws it.
 func (r *markdownRewriter) codeBlock(block *mdscan.Block) {
 	block.Code = r.restoreCode(block.Code)
+	if r.isUnsafeDiagram(block) {
+		block.Language = "text"
+	}
+
 	r.putChecked(block.Markdown(r.sent + r.text()))
 	r.table = tableState{}
 }
