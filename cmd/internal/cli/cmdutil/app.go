@@ -112,10 +112,13 @@ func (a *App) RunAsOperator(body RunFunc) func(*cobra.Command, []string) error {
 	return a.RunWith(OperatorCredential(), body)
 }
 
-// CanAsk reports whether a person is there to answer a question that a script does not get.
+// CanAsk reports whether the command has a terminal for a question that it can also do without.
 func (a *App) CanAsk() bool {
 	return a.Env.IsTerminal(a.Env.Stdin) && a.Env.IsTerminal(a.Env.Stderr) && !a.Flags.JSON
 }
+
+// IsTyped is [App.CanAsk] for a question that must not stop a script, not even one that runs in a terminal.
+func (a *App) IsTyped() bool { return a.CanAsk() && !a.Env.IsScripted() }
 
 // Confirm prompts on the terminal, and returns an error unless the user answers yes.
 func (a *App) Confirm(ctx context.Context, question string) error {

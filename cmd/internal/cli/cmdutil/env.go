@@ -37,6 +37,8 @@ type Env struct {
 	Getenv func(string) string
 	// IsTerminal reports whether a stream, one of the three above, is a terminal.
 	IsTerminal func(stream any) bool
+	// IsScripted reports whether another program runs the command, even if it does so in a terminal.
+	IsScripted func() bool
 	// Width is the number of columns of the terminal.
 	Width func() int
 	// BuildInfo is debug.ReadBuildInfo.
@@ -74,6 +76,7 @@ func OSEnv() Env {
 			}
 			return width
 		},
+		IsScripted: func() bool { return isScripted(os.Getpid(), findProcess) },
 		ConfigDir:  os.UserConfigDir,
 		ReadHidden: readHidden,
 	}
@@ -106,6 +109,9 @@ func (e Env) withDefaults() Env {
 	}
 	if e.IsTerminal == nil {
 		e.IsTerminal = func(any) bool { return false }
+	}
+	if e.IsScripted == nil {
+		e.IsScripted = func() bool { return false }
 	}
 	if e.Width == nil {
 		e.Width = func() int { return 0 }

@@ -16,7 +16,7 @@ import (
 // ErrNotWidened ends a command whose user does not want to widen access.
 var ErrNotWidened = &Failure{Message: "not confirmed, access was not widened"}
 
-// Consent asks the user of a terminal before a command widens access. The server decides what does: it refuses such
+// Consent asks the user before a typed command widens access. The server decides what does: it refuses such
 // calls until the user has agreed. One answer holds for the rest of the command. It is safe for concurrent use.
 type Consent struct {
 	// Pause stops other output during the question. It may be nil.
@@ -37,8 +37,7 @@ func (a *App) AddWideningFlag(cmd *cobra.Command) {
 
 func (a *App) newConsent() *Consent {
 	c := &Consent{app: a}
-	isInteractive := a.CanAsk()
-	c.isRequired.Store(isInteractive && !a.Flags.widen)
+	c.isRequired.Store(a.IsTyped() && !a.Flags.widen)
 	return c
 }
 

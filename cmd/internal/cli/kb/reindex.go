@@ -94,7 +94,7 @@ func offerToKeepModel(
 	req *granaryv1.RebuildKnowledgeBaseRequest,
 ) error {
 	hasChosen := req.GetModel() != "" || req.GetVectors() != "" || req.GetRechunk()
-	if hasChosen || !a.CanAsk() {
+	if hasChosen || !a.IsTyped() {
 		return nil
 	}
 
