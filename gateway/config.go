@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"time"
 
+	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/inprocess"
@@ -170,6 +171,8 @@ type HTTP struct {
 	Pages map[string]http.Handler
 	// RequestMemory is the memory for the bodies of requests in bytes, see package admission; 0 means 1 GiB.
 	RequestMemory int64
+	// Spool takes the bodies for which there is no memory yet; nil: their senders wait.
+	Spool admission.Spool
 	// Grace is how long requests may continue after Shutdown is called; 0 means 0.5 s.
 	Grace time.Duration
 }

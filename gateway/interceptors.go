@@ -147,6 +147,10 @@ func (g *Gateway) deadline(next connect.ServerFunc) connect.ServerFunc {
 			if _, ok := ctx.Deadline(); !ok {
 				limit = rpc.DefaultUnaryTime
 			}
+			if isUnaryUpload(ctx, spec) {
+				ctx = context.WithValue(ctx, handlerTimeKey{}, limit)
+				limit = rpc.MaxUploadTime
+			}
 		case connect.StreamTypeClient:
 			limit = rpc.MaxUploadTime
 			switch spec.Procedure {

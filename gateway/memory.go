@@ -63,28 +63,30 @@ func workingMemory(procedure string) int64 {
 func reserveMemory(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		account, working := caller.FromContext(ctx).MemoryAccount(), workingMemory(spec.Procedure)
+		_, _, _, isOfAdapter := inprocess.Caller(ctx)
+
+		reserve := admission.ReserveBeforeBody
+		switch {
+		case isOfAdapter: // the body is that of the adapter's request
+			reserve = admission.Reserve
+		case spec.StreamType != connect.StreamTypeClient:
+			admission.Expect(ctx, account, int64(maxMessageBytes(spec)))
+		case working > 0:
+			admission.ExpectStream(ctx, account, 0) // its messages are part of that
+		default:
+			admission.ExpectStream(ctx, account, streamWindow)
+		}
+
 		if working > 0 {
-			release, err := admission.Reserve(ctx, account, working)
+			release, err := reserve(ctx, account, working)
 			if err != nil {
 				return err
 			}
 			defer release()
-		}
 
-		if _, _, _, ok := inprocess.Caller(ctx); ok { // the body is that of an adapter's request
-			return next(ctx, spec, stream)
-		}
-
-		switch {
-		case spec.StreamType != connect.StreamTypeClient:
-			admission.Expect(ctx, account, int64(maxMessageBytes(spec)))
-		case working > 0:
-			admission.Expect(ctx, account, 0) // its messages are part of that
-		default:
-			admission.Expect(ctx, account, streamWindow)
-		}
-		if working > 0 {
-			rpc.ConnectionOf(ctx).Reading() // a wait was not the client's delay
+			if !isOfAdapter {
+				rpc.ConnectionOf(ctx).Reading() // a wait was not the client's delay
+			}
 		}
 		return next(ctx, spec, stream)
 	}

@@ -5,12 +5,15 @@
 //   - Every route passes [Controller.Handler], so no handler can read a large body without a reservation.
 //   - A small request, such as a search, never waits.
 //   - A slow sender holds memory only in proportion to what it has sent.
+//   - Bodies that are still arriving take only a part of the memory. Further ones arrive in a [Spool], so that no
+//     request waits for another one's network.
 //   - A request is refused before its handler has its complete input, so it can always be repeated.
 package admission
 
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/client/backoff"
@@ -21,9 +24,10 @@ import (
 const (
 	// maxBodyWait leaves a call most of its default deadline.
 	maxBodyWait = 10 * time.Second
-	// maxStreamWait is longer, because clients do not repeat every stream. Proxies commonly give up after a minute.
-	maxStreamWait = 50 * time.Second
-	retryAfter    = 2 * time.Second
+	// maxLongWait is for what is costly to repeat: a stream, or a body that has been sent. Proxies commonly give up
+	// after a minute.
+	maxLongWait = 50 * time.Second
+	retryAfter  = 2 * time.Second
 
 	// waitingBytes bounds what waiting requests take: waiterBytes each, or the body that HTTP/2 receives ahead.
 	waitingBytes = 96 << 20
@@ -44,19 +48,30 @@ type Controller struct {
 	streams   *fair.Budget
 	waiting   *fair.Budget
 
+	// unclaimed is how much of bodies may still be promised to those that are read straight from the network.
+	unclaimed atomic.Int64
+	spool     Spool
+	spooled   *fair.Budget
+
 	identify func(*http.Request) string
 }
 
 // New returns a controller that gives bodies the given bytes, and streams half as many. identify returns the account
-// of a request whose body is read before [Expect], or "" if it has no valid credential.
-func New(bytes int64, identify func(*http.Request) string) *Controller {
-	return &Controller{
+// of a request whose body is read before [Expect], or "" if it has no valid credential. spool may be nil.
+func New(bytes int64, spool Spool, identify func(*http.Request) string) *Controller {
+	c := &Controller{
 		bodies:    fair.NewBudget(bytes),
 		anonymous: fair.NewBudget(bytes / 8),
 		streams:   fair.NewBudget(bytes / 2),
 		waiting:   fair.NewBudget(waitingBytes),
+		spool:     spool,
+		spooled:   fair.NewBudget(spoolBytes),
 		identify:  identify,
 	}
+
+	// A tenant can hold seven eighths of a budget, and one request half of it. So any body fits beside these.
+	c.unclaimed.Store(bytes * 3 / 8)
+	return c
 }
 
 // Usage returns the bytes that are reserved, and the number of requests that wait for more.
@@ -83,12 +98,26 @@ func (c *Controller) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// Expect names the account of a request, and how many bytes of its body the handler keeps at a time. It must precede
-// the first read. With an empty account, the controller identifies the caller.
-func Expect(ctx context.Context, account string, window int64) {
+// Expect names the account of a request, and the size limit of its body. It must precede the first read. With an empty
+// account, the controller identifies the caller.
+func Expect(ctx context.Context, account string, limit int64) {
 	if b, ok := ctx.Value(bodyKey{}).(*body); ok {
-		b.ctx, b.account, b.window = ctx, account, window
+		b.ctx, b.account, b.window = ctx, account, limit
 	}
+}
+
+// ExpectStream is [Expect] for a body of any length, of which the handler keeps window bytes at a time.
+func ExpectStream(ctx context.Context, account string, window int64) {
+	if b, ok := ctx.Value(bodyKey{}).(*body); ok {
+		Expect(ctx, account, window)
+		b.isStream = true
+	}
+}
+
+// MayBeLarge reports whether the body of a request may be large enough to need a reservation.
+func MayBeLarge(ctx context.Context) bool {
+	b, ok := ctx.Value(bodyKey{}).(*body)
+	return ok && (b.request.ContentLength < 0 || b.request.ContentLength > freeBytes)
 }
 
 // Refusal returns the error with which a request's body was refused, or nil. Handlers see only a read that failed.
@@ -112,10 +141,22 @@ func Reserve(ctx context.Context, account string, bytes int64) (release func(), 
 	}
 
 	grow := func(ctx context.Context) error { return held.Grow(ctx, bytes, bytes) }
-	if err := b.controller.await(ctx, account, b.request, maxStreamWait, grow); err != nil {
+	if err := b.controller.await(ctx, account, b.request, maxLongWait, grow); err != nil {
 		return nil, err
 	}
 	return held.Release, nil
+}
+
+// ReserveBeforeBody is [Reserve] for a stream that has yet to read its body, such as an import. The start of the body
+// keeps arriving meanwhile. It must follow [Expect].
+func ReserveBeforeBody(ctx context.Context, account string, bytes int64) (release func(), err error) {
+	if b, ok := ctx.Value(bodyKey{}).(*body); ok && MayBeLarge(ctx) {
+		held := b.controller.streams.Open(account)
+		if b.spoolUntil(maxSpooledImport, func() bool { return held.TryGrow(bytes, bytes) }) {
+			return held.Release, nil
+		}
+	}
+	return Reserve(ctx, account, bytes)
 }
 
 // await runs grow for a limited time, unless too many requests wait already. Its error is BUSY, or that of ctx.
@@ -128,7 +169,7 @@ func (c *Controller) await(
 ) error {
 	size := int64(waiterBytes)
 	if r.ProtoMajor > 1 {
-		size = max(size, lengthUpTo(r, StreamWindow))
+		size = max(size, lengthUpTo(r.ContentLength, StreamWindow))
 	}
 
 	place := c.waiting.Open(account)
@@ -160,9 +201,9 @@ func busyError() *apierror.Error {
 }
 
 // lengthUpTo returns the length of a body, or limit if it is larger or unknown.
-func lengthUpTo(r *http.Request, limit int64) int64 {
-	if r.ContentLength < 0 {
+func lengthUpTo(length, limit int64) int64 {
+	if length < 0 {
 		return limit
 	}
-	return min(r.ContentLength, limit)
+	return min(length, limit)
 }

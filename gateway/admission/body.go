@@ -41,6 +41,13 @@ type body struct {
 	ctx        context.Context
 	account    string
 	window     int64
+	isStream   bool // it may be longer than window
+
+	network network
+	source  io.Reader // network, after what has been spooled
+	length  int64     // negative if unknown
+
+	isAdmitted, isSpooled bool
 
 	// A message that is compressed as a whole inflates once it is complete, and frames do as they arrive.
 	isCompressed, hasCompressedFrames bool
@@ -62,14 +69,18 @@ func newBody(c *Controller, r *http.Request) *body {
 		return value != "" && value != "identity"
 	}
 
-	return &body{
+	b := &body{
 		controller:          c,
 		request:             r,
 		ctx:                 r.Context(),
 		window:              defaultWindow,
+		network:             network{request: r},
+		length:              r.ContentLength,
 		isCompressed:        isEncoded("Content-Encoding"),
 		hasCompressedFrames: isEncoded("Grpc-Encoding") || isEncoded("Connect-Content-Encoding"),
 	}
+	b.source = &b.network
+	return b
 }
 
 // Read implements io.Reader.
@@ -83,11 +94,22 @@ func (b *body) Read(p []byte) (int, error) {
 		step = freeBytes - b.received
 	}
 	p = p[:min(int64(len(p)), step)]
-	if err := b.cover(lengthUpTo(b.request, b.received+int64(len(p)))); err != nil {
+	end := b.received + int64(len(p))
+
+	// Compressed frames need memory from the first byte on. Only calls with an account are known to be half-duplex:
+	// a client of gRPC reflection sends no more until it gets a response.
+	needsMemory := lengthUpTo(b.length, end) > freeBytes || b.hasCompressedFrames && b.account != ""
+	if needsMemory && !b.isAdmitted {
+		b.admit()
+	}
+	if err := b.network.failure(); err != nil { // what has been spooled is of no use then
+		return 0, err
+	}
+	if err := b.cover(lengthUpTo(b.length, end)); err != nil {
 		return 0, err
 	}
 
-	n, err := b.request.Body.Read(p)
+	n, err := b.source.Read(p)
 	b.received += int64(n)
 
 	if b.hasCompressedFrames || b.isCompressed && errors.Is(err, io.EOF) {
@@ -100,6 +122,50 @@ func (b *body) Read(p []byte) (int, error) {
 
 // Close implements io.Closer.
 func (b *body) Close() error { return b.request.Body.Close() }
+
+// admit returns when the body may take memory: at once if few others are arriving, and otherwise once it has been
+// spooled, or others have made room.
+func (b *body) admit() {
+	b.isAdmitted = true
+	if b.account == "" {
+		b.account = b.controller.identify(b.request)
+	}
+	if b.account == "" {
+		return
+	}
+	b.network.allowUploadTime()
+
+	limit := b.window
+	if b.isStream {
+		limit = maxSpooledStream
+	}
+	b.spoolUntil(limit, b.tryClaim)
+}
+
+// tryClaim counts the body among those that are read straight from the network, if there is room.
+func (b *body) tryClaim() bool {
+	unclaimed, claim := &b.controller.unclaimed, copies*b.mostBytes()
+	for {
+		left := unclaimed.Load()
+		if left < claim {
+			return false
+		}
+
+		if unclaimed.CompareAndSwap(left, left-claim) {
+			context.AfterFunc(b.request.Context(), func() { unclaimed.Add(claim) })
+			return true
+		}
+	}
+}
+
+// mostBytes returns the most that the handler can keep of the body.
+func (b *body) mostBytes() int64 {
+	most := lengthUpTo(b.length, b.window)
+	if b.isCompressed || b.hasCompressedFrames {
+		return min(most*maxInflation, b.window)
+	}
+	return most
+}
 
 // cover makes sure that the memory for so many bytes of the body is reserved.
 func (b *body) cover(bytes int64) error {
@@ -122,20 +188,22 @@ func (b *body) cover(bytes int64) error {
 	}
 
 	b.held = b.open()
-	if b.request.ContentLength < 0 {
+	if b.length < 0 {
 		return b.grow(bytes)
 	}
 
 	// Reserving all at once keeps a burst of fast senders from filling the budget with halves of bodies.
-	if err := b.grow(max(bytes, lengthUpTo(b.request, b.window))); err != nil {
+	if err := b.grow(max(bytes, lengthUpTo(b.length, b.window))); err != nil {
 		return err
 	}
-	b.timer = time.AfterFunc(sendTime, b.releaseUnsent)
+	if !b.network.hasEnded() {
+		b.timer = time.AfterFunc(sendTime, b.releaseUnsent)
+	}
 	return nil
 }
 
 func (b *body) open() *fair.Reservation {
-	if b.account == "" {
+	if b.account == "" && !b.isAdmitted {
 		b.account = b.controller.identify(b.request)
 	}
 	if b.account == "" {
@@ -146,14 +214,14 @@ func (b *body) open() *fair.Reservation {
 
 // grow enlarges the reservation, or refuses the request. The caller holds mu.
 func (b *body) grow(bytes int64) error {
-	most := lengthUpTo(b.request, b.window)
-	if b.isCompressed || b.hasCompressedFrames {
-		most = min(most*maxInflation, b.window)
+	most, limit := b.mostBytes(), maxBodyWait
+	if b.isSpooled || b.covered > 0 {
+		limit = maxLongWait
 	}
 
 	if !b.held.TryGrow(copies*bytes, copies*most) {
 		grow := func(ctx context.Context) error { return b.held.Grow(ctx, copies*bytes, copies*most) }
-		if err := b.controller.await(b.ctx, b.account, b.request, maxBodyWait, grow); err != nil {
+		if err := b.controller.await(b.ctx, b.account, b.request, limit, grow); err != nil {
 			b.refuse(err)
 			return err
 		}

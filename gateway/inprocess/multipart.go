@@ -15,7 +15,7 @@ import (
 // reader also does so if the body stops between two parts, and the missing part may be the access rule of the file.
 // window is how many bytes of the form the caller keeps in memory at a time.
 func MultipartReader(r *http.Request, window int64) (*multipart.Reader, error) {
-	admission.Expect(r.Context(), "", window)
+	admission.ExpectStream(r.Context(), "", window)
 
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // r.MultipartReader reports an invalid one
 	checked := *r

@@ -2,6 +2,7 @@ package password
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -104,5 +105,21 @@ func TestHashingWaitsForAFreeSlotOfItsTenant_M6_B6(t *testing.T) {
 		if err := hashFor("quiet"); err != nil {
 			t.Errorf("another tenant: %v", err)
 		}
+	})
+}
+
+func TestATeamCanSignInAtOnce_M6_B6(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := NewHasher([]byte("pepper"))
+
+		var signIns sync.WaitGroup
+		for range 2 * maxConcurrentHashes {
+			signIns.Go(func() {
+				if _, err := h.Hash(fair.WithTenant(t.Context(), "acme"), "any"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		signIns.Wait()
 	})
 }

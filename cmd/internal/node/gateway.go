@@ -94,6 +94,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			AllowLocalOrigins: n.cfg.Dev,
 			TrustedProxies:    n.cfg.proxies,
 			RequestMemory:     memory.ForRequests(),
+			Spool:             newRequestSpool(n.cfg.Data),
 			Pages:             n.startConsole(),
 		},
 		Status: gateway.Status{

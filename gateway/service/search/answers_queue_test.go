@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -76,5 +77,26 @@ func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 		if synctest.Wait(); len(q.tenants) > 0 {
 			t.Errorf("left in the queue: %v", q.tenants)
 		}
+	})
+}
+
+func TestATeamThatAsksAtOnceGetsAllAnswers_B6(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const people, answerTime = 12, 8 * time.Second
+		q := &answerQueue{slots: 4}
+
+		var questions sync.WaitGroup
+		for i := range people {
+			questions.Go(func() {
+				release, err := q.acquire(t.Context(), "acme", fmt.Sprint("user", i), nil)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				time.Sleep(answerTime)
+				release()
+			})
+		}
+		questions.Wait()
 	})
 }

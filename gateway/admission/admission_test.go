@@ -1,0 +1,60 @@
+package admission
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// smallGateway is the memory for bodies in a container of 1 GiB.
+const smallGateway = 144 << 20
+
+func TestOrdinaryLoadPassesEachBudget_B6(t *testing.T) {
+	for name, load := range map[string]struct {
+		account       string
+		count         int
+		body, working int64
+		takes         time.Duration
+	}{
+		"searches":               {"acme", 500, 1 << 10, 0, time.Minute},
+		"sign-ins":               {"", 500, 1 << 10, 0, time.Minute},
+		"uploads with old token": {"", 12, 4 << 20, 0, 100 * time.Millisecond},
+		"batches":                {"acme", 48, 2 << 20, 0, time.Second},
+		"long chats":             {"acme", 100, 100 << 10, 512 << 10, 2 * time.Minute},
+		"slow downloads":         {"acme", 50, 0, 1 << 20, time.Hour},
+		"slow exports":           {"acme", 10, 0, 6 << 20, time.Hour},
+		"long imports":           {"acme", 5, 0, 12 << 20, time.Hour},
+		"short imports":          {"acme", 12, 0, 12 << 20, 20 * time.Second},
+	} {
+		serve := func(_ http.ResponseWriter, r *http.Request) {
+			if _, err := io.Copy(io.Discard, r.Body); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+
+			release, err := Reserve(r.Context(), load.account, load.working)
+			if err != nil {
+				t.Errorf("%s: %v", name, err)
+				return
+			}
+			time.Sleep(load.takes)
+			release()
+		}
+
+		synctest.Test(t, func(t *testing.T) {
+			controller := New(smallGateway, nil, func(*http.Request) string { return load.account })
+			handler, body := controller.Handler(http.HandlerFunc(serve)), strings.Repeat("a", int(load.body))
+
+			var requests sync.WaitGroup
+			for range load.count {
+				r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body))
+				requests.Go(func() { handler.ServeHTTP(httptest.NewRecorder(), r) })
+			}
+			requests.Wait()
+		})
+	}
+}
