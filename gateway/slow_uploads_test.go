@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -98,20 +99,23 @@ func uploadRoutes(text string) map[string]uploadRoute {
 	}
 }
 
-// sendSlowly sends a body in ten pieces, with a pause after each, and returns the status or 0.
+// writeSlowly writes a body in ten pieces, with a pause after each.
+func writeSlowly(to io.WriteCloser, body string, pause time.Duration) {
+	defer to.Close()
+	for piece := range slices.Chunk([]byte(body), len(body)/10+1) {
+		to.Write(piece)
+		time.Sleep(pause)
+	}
+}
+
+// sendSlowly sends a request with [writeSlowly], and returns the status or 0.
 func (env *testEnv) sendSlowly(client *http.Client, route uploadRoute, hasLength bool, pause time.Duration) int {
 	var sender sync.WaitGroup
 	defer sender.Wait()
 
 	from, to := io.Pipe()
 	defer from.Close()
-	sender.Go(func() {
-		defer to.Close()
-		for piece := range slices.Chunk([]byte(route.body), len(route.body)/10+1) {
-			to.Write(piece)
-			time.Sleep(pause)
-		}
-	})
+	sender.Go(func() { writeSlowly(to, route.body, pause) })
 
 	req, _ := http.NewRequest(http.MethodPost, env.url+route.path, from)
 	req.Header.Set("Content-Type", route.contentType)
@@ -218,5 +222,38 @@ func TestAnUploadThatHasArrivedGetsTheDeadlineOfOtherCalls_E2(t *testing.T) {
 		if status != http.StatusOK {
 			t.Errorf("status %d", status)
 		}
+	})
+}
+
+func TestAnImportKeepsArrivingWhileItWaits_B6(t *testing.T) {
+	text := numberedText()
+	serve := func(_ http.ResponseWriter, r *http.Request) {
+		admission.ExpectStream(r.Context(), "acme", 0)
+		release, err := admission.ReserveBeforeBody(r.Context(), "acme", spoolTestMemory) // one at a time
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer release()
+
+		if got, err := io.ReadAll(r.Body); string(got) != text {
+			t.Errorf("read %d of %d bytes: %v", len(got), len(text), err)
+		}
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		handler := admission.New(spoolTestMemory, &fakeSpool{maxFile: 1 << 20}, nil).Handler(http.HandlerFunc(serve))
+
+		var imports sync.WaitGroup
+		for i := range time.Duration(3) {
+			from, to := io.Pipe()
+			imports.Go(func() { writeSlowly(to, text, (10+5*i)*time.Second) })
+			imports.Go(func() {
+				defer from.Close()
+				handler.ServeHTTP(nil, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", from))
+			})
+			synctest.Wait()
+		}
+		imports.Wait()
 	})
 }
