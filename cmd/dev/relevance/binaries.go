@@ -41,10 +41,17 @@ func compareBinaries(ctx context.Context, o options) error {
 		binaries.Options{Old: o.old, New: o.granary, Config: o.config, Progress: os.Stderr},
 		in,
 	)
-	if err == nil {
-		_, err = io.WriteString(os.Stdout, report.String())
+	if err != nil {
+		return err
 	}
-	return err
+
+	if _, err := io.WriteString(os.Stdout, report.String()); err != nil {
+		return err
+	}
+	if losses := report.Losses(); losses > 0 {
+		return fmt.Errorf("%s lacks results of %s; losses in the report: %d", o.granary, o.old, losses)
+	}
+	return nil
 }
 
 func readInputs(o options, scratch string) (in binaries.Inputs, err error) {

@@ -1,5 +1,5 @@
 // Package compare runs two binaries on the same inputs, and lists what only the old one has. It needs no labels, so it
-// also shows the losses that a better average score hides. Whether a loss is intended is for the reader to decide.
+// also shows the losses that a better average score hides.
 package compare
 
 import (

@@ -33,6 +33,7 @@ func (c *comparison) compareCollection(ctx context.Context, kb string, in Collec
 		})
 		if ok {
 			c.report.compareWords(subject, older, newer)
+			c.report.compareLines(subject, older, newer)
 		}
 		if ok && isTable(d.Name) {
 			c.compareTablesOf(ctx, subject, kb, fmt.Sprintf("document = %q", d.ID))

@@ -13,6 +13,8 @@ type section int
 
 const (
 	lostWords section = iota
+	splitLines
+	reorderedLines
 	lostRows
 	lostSums
 	lostHits
@@ -21,12 +23,14 @@ const (
 )
 
 var sectionTitles = [...]string{
-	lostWords:   "Documents that lose words",
-	lostRows:    "Tables that lose rows",
-	lostSums:    "Columns that lose their sum",
-	lostHits:    "Queries that lose hits",
-	newFailures: "Steps that fail only with the new binary",
-	notCompared: "Steps that were not compared, because the old binary fails",
+	lostWords:      "Documents that lose words",
+	splitLines:     "Documents with words that no longer share a line",
+	reorderedLines: "Documents with words in another order",
+	lostRows:       "Tables that lose rows",
+	lostSums:       "Columns that lose their sum",
+	lostHits:       "Queries that lose hits",
+	newFailures:    "Steps that fail only with the new binary",
+	notCompared:    "Steps that were not compared, because the old binary fails",
 }
 
 type hotPath int
@@ -101,6 +105,14 @@ func (r *Report) summarize(in section, subject string, compare func()) {
 		r.lines[in] = append(r.lines[in][:start], sampling.Spread(added, maxExamples)...)
 		r.lines[in] = append(r.lines[in], fmt.Sprintf("%s: %d more", subject, len(added)-maxExamples))
 	}
+}
+
+// Losses returns the number of findings against the new binary.
+func (r *Report) Losses() (count int) {
+	for _, findings := range r.findings[:notCompared] {
+		count += findings
+	}
+	return count
 }
 
 // String returns the report as Markdown.

@@ -26,7 +26,7 @@ func onlyIn(list, other []string) (rest []string) {
 	return rest
 }
 
-// compareWords ignores order, layout and punctuation, which a better parser is free to change.
+// compareWords ignores case and punctuation, which a better parser is free to change. compareLines checks the order.
 func (r *Report) compareWords(subject, older, newer string) {
 	words := wordsOf(older)
 	r.addLost(lostWords, subject, onlyIn(words, wordsOf(newer)), len(words))
