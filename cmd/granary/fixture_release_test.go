@@ -25,10 +25,12 @@ type releaseFixtures struct {
 	ask func(*recorder)
 	// hasIncremental reports whether the release wrote incremental backups.
 	hasIncremental bool
+	// origins are those of further services that a tenant connects to while the fixtures are written.
+	origins []string
 	// config returns further settings for the servers that write the fixtures. It may be nil.
 	config func() string
 	// check tests what recorded responses cannot show, in the fixture with a name. It may be nil.
-	check func(t *testing.T, s *server, fixture string)
+	check func(t *testing.T, s *server, prefix, fixture string)
 }
 
 // changingFields are the fields of responses that later versions may word or compute differently.
@@ -58,7 +60,7 @@ func (r releaseFixtures) test(t *testing.T) {
 			s.compare(r.prefix + name)
 			s.checkAccessRules()
 			if r.check != nil {
-				r.check(t, s, name)
+				r.check(t, s, r.prefix, name)
 			}
 
 			s.run("acme", "doc", "add", "handbook", zipFile(t, "The canteen opens at one."), "--id", "pack", "--wait")
@@ -128,22 +130,24 @@ func runOffline(t testing.TB, p program, args ...string) {
 	}
 }
 
-// serveWebDAV serves one document, and returns its URL with the configuration that allows fetching from it.
-func serveWebDAV(t *testing.T) (url, config string) {
+// serveWebDAV serves one document, and returns its URL.
+func serveWebDAV(t *testing.T) string {
 	share := t.TempDir()
 	text := "---\nteam: ops\n---\nRotate the signing key on Mondays."
 	check(t, os.WriteFile(filepath.Join(share, "keys.md"), []byte(text), 0o600))
 
 	dav := httptest.NewServer(&webdav.Handler{FileSystem: webdav.Dir(share), LockSystem: webdav.NewMemLS()})
 	t.Cleanup(dav.Close)
-
-	port := strings.TrimPrefix(dav.URL, "http://127.0.0.1:")
-	return dav.URL, "fetch: {allow_networks: [127.0.0.1/32], ports: [" + port + "]}\n"
+	return dav.URL
 }
 
 // startServices starts what the release's server connects to, and returns the WebDAV URL and its configuration.
 func (r releaseFixtures) startServices(t *testing.T) (dav, config string) {
-	dav, config = serveWebDAV(t)
+	dav = serveWebDAV(t)
+	origins := strings.Join(append([]string{dav}, r.origins...), ", ")
+	ports := strings.ReplaceAll(origins, "http://127.0.0.1:", "")
+
+	config = "fetch: {allow_networks: [127.0.0.1/32], ports: [" + ports + "]}\n"
 	if r.config != nil {
 		config += r.config()
 	}

@@ -74,8 +74,8 @@ func (m *fixtureBuilder) addMember() {
 	check(m.t, err, stream.Close())
 }
 
-func readCredentials(t *testing.T, store string) (c memberCredentials) {
-	check(t, json.Unmarshal(read(t, sixth+store+"-member.json"), &c))
+func readCredentials(t *testing.T, release, store string) (c memberCredentials) {
+	check(t, json.Unmarshal(read(t, release+store+"-member.json"), &c))
 	return c
 }
 
@@ -85,14 +85,14 @@ func (c memberCredentials) signIn(s *server, code string) (session string, err e
 	return res.GetSession().GetToken(), err
 }
 
-// checkMember uses what addMember has stored.
-func checkMember(t *testing.T, s *server, fixture string) {
+// checkMember uses what addMember has stored in a fixture of the release with a prefix.
+func checkMember(t *testing.T, s *server, release, fixture string) {
 	if fixture == "archive" {
 		return // an export has no credentials, conversations or usage
 	}
-	c := readCredentials(t, "database")
+	c := readCredentials(t, release, "database")
 	if fixture == "folder" {
-		c = readCredentials(t, fixture)
+		c = readCredentials(t, release, fixture)
 	}
 
 	for _, code := range []string{"", c.UsedCode} {
@@ -181,7 +181,7 @@ func TestSixthReleasesAppIsConnectedAtItsTime_I5(t *testing.T) {
 	}
 
 	ada, _ := acme.Members().Find(memberAddress)
-	nextDay := readCredentials(t, "folder").Written.Add(24 * time.Hour)
+	nextDay := readCredentials(t, sixth, "folder").Written.Add(24 * time.Hour)
 	if len(ada.Apps) != 1 || !ada.Apps[0].IsConnected(nextDay) || ada.Apps[0].KnowledgeBase != "site" {
 		t.Errorf("the member's apps: %+v", ada.Apps)
 	}

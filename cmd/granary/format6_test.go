@@ -31,12 +31,15 @@ func TestSixthReleasesDataOpens_I5(t *testing.T) {
 			i.askFifth()
 			i.askSixth()
 		},
-		config: func() string {
-			llm := answertest.Start(t, savedAnswer+" [1].")
-			const answers = "answers: {provider: openai, model: m, url: %q, api_key_file: %q}\n"
-			return fmt.Sprintf(answers, llm.URL, llm.KeyFile)
-		},
+		config: func() string { return startLLM(t) },
 	}.test(t)
+}
+
+// startLLM starts the LLM that answers the member's question, and returns its settings.
+func startLLM(t *testing.T) string {
+	llm := answertest.Start(t, savedAnswer+" [1].")
+	const answers = "answers: {provider: openai, model: m, url: %q, api_key_file: %q}\n"
+	return fmt.Sprintf(answers, llm.URL, llm.KeyFile)
 }
 
 // fillSixth adds what is new in format 6 to the content of format 5.

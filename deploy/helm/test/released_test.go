@@ -12,18 +12,33 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// releasedCommit is that of 0.6.0.
-const releasedCommit = "604a1138"
+// changedInAnyRelease matches the fields that follow the version, the alerts and the dashboards.
+const changedInAnyRelease = `helm.sh/chart$|kubernetes.io/version$|checksum/config$|^/PrometheusRule|-dashboard-`
 
-// changedSinceRelease matches the fields that differ on purpose from what 0.6.0 rendered. All others must be equal.
-var changedSinceRelease = regexp.MustCompile(
-	`helm.sh/chart$|kubernetes.io/version$|checksum/config$|^/PrometheusRule|-dashboard-` +
-		// Secrets became files.
-		`|/env/GRANARY_(REDIS_PASSWORD|QDRANT_API_KEY|STORE_FILE)/|/(password|api_key)_file$` +
-		`|/items/(redis-password|qdrant-api-key)/|/volume(s|Mounts)/store/` +
-		`|/env/(KUBERNETES_CA|GRANARY_INSTALLATION)/|/metricRelabelings/`)
+// releasedChart is the chart of a release.
+type releasedChart struct {
+	commit string
+	// changed matches the fields that differ on purpose from what it rendered. All others must be equal.
+	changed *regexp.Regexp
+	// lacks names an installation with values that it did not have.
+	lacks string
+}
 
 func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
+	t.Run("0.6.0", releasedChart{
+		commit: "604a1138",
+		changed: regexp.MustCompile(changedInAnyRelease +
+			// Secrets became files.
+			`|/env/GRANARY_(REDIS_PASSWORD|QDRANT_API_KEY|STORE_FILE)/|/(password|api_key)_file$` +
+			`|/items/(redis-password|qdrant-api-key)/|/volume(s|Mounts)/store/` +
+			`|/env/(KUBERNETES_CA|GRANARY_INSTALLATION)/|/metricRelabelings/`),
+		lacks: inACompany,
+	}.compare)
+
+	t.Run("0.7.0", releasedChart{commit: "bc0ef38d", changed: regexp.MustCompile(changedInAnyRelease)}.compare)
+}
+
+func (r releasedChart) compare(t *testing.T) {
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "released.tar")
 	export := exec.CommandContext(
@@ -34,7 +49,7 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 		"archive",
 		"-o",
 		archive,
-		releasedCommit,
+		r.commit,
 		"deploy",
 	)
 	if out, err := export.CombinedOutput(); err != nil {
@@ -52,7 +67,7 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 
 	files := map[string]string{"a copy of all defaults": string(defaults)}
 	for name, values := range installations {
-		if name != inACompany {
+		if name != r.lacks {
 			files[name] = values
 		}
 	}
@@ -63,7 +78,7 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 			after := renderFields(t, today, values)
 			for _, side := range []fields{before, after} {
 				for path := range side {
-					if before[path] != after[path] && !changedSinceRelease.MatchString(path) {
+					if before[path] != after[path] && !r.changed.MatchString(path) {
 						t.Errorf("%s: %s was %v, and is %v", name, path, before[path], after[path])
 					}
 				}
