@@ -306,7 +306,10 @@ linters:
         acceptance:
           files: ["**/deploy/acceptance/*.go"]
           list-mode: lax
-          allow: [granary.dev/granary/internal/testkit, granary.dev/granary/internal/pipeline/answer/answertest]
+          allow:
+            - granary.dev/granary/deploy/acceptance/recording
+            - granary.dev/granary/internal/pipeline/answer/answertest
+            - granary.dev/granary/internal/testkit
           deny:
             - {pkg: granary.dev/granary, desc: "scenarios know only the built binary"}
         client:

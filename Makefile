@@ -94,9 +94,15 @@ parsing: ## Score reading order, tables, headings, figures and main text on the 
 	$(GO) run ./cmd/dev/parsing $(PARSINGFLAGS) "$(SETS)"
 
 .PHONY: compare
-compare: $(if $(NEW),,build) ## List the words, rows, sums and hits that only the binary OLD has for the folder SETS, and compare CPU time
+compare: $(if $(NEW),,build) ## Fail for the words, lines, rows, sums and hits that only the binary OLD has for the folder SETS, and compare CPU time
 	@[ -x "$(OLD)" ] && [ -d "$(SETS)" ] || { echo "usage: make compare OLD=BINARY SETS=FOLDER [NEW=BINARY]" >&2; exit 2; }
 	@. deploy/goenv.sh && $(GO) run ./cmd/dev/relevance -old "$(OLD)" -granary "$(or $(NEW),bin/granary)" $(COMPAREFLAGS) "$(SETS)"
+
+.PHONY: record
+record: ## Record the results of the binary OLD, which is the release RELEASE, for make test to compare with
+	@[ -x "$(OLD)" ] && [ -n "$(RELEASE)" ] || { echo "usage: make record OLD=BINARY RELEASE=0.7.0" >&2; exit 2; }
+	@. deploy/goenv.sh && GRANARY_TEST_BINARY="$$(realpath "$(OLD)")" \
+		$(GO) test ./deploy/acceptance -count 1 -vet=off -run TestScenarios/^recorded- -record "$(RELEASE)" $(TESTFLAGS)
 
 .PHONY: bench
 bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)

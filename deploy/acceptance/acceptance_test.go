@@ -44,6 +44,7 @@ func TestScenarios(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                "testdata",
 		Setup:              s.setUp,
+		Condition:          sinceRelease,
 		UpdateScripts:      *update,
 		RequireUniqueNames: true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -51,6 +52,7 @@ func TestScenarios(t *testing.T) {
 			"await":     cmdAwait,
 			"capture":   positive(cmdCapture),
 			"exits":     positive(cmdExits),
+			"expand":    positive(cmdExpand),
 			"firsthits": positive(cmdFirstHits),
 			"follow":    positive(s.cmdFollow),
 			"granary":   cmdGranary,
@@ -58,8 +60,10 @@ func TestScenarios(t *testing.T) {
 			"paste":     positive(s.cmdPaste),
 			"prints":    cmdPrints,
 			"prompts":   positive(s.cmdPrompts),
+			"record":    positive(cmdRecord),
 			"server":    positive(s.cmdServer),
 			"site":      positive(cmdSite),
+			"workbook":  positive(cmdWorkbook),
 		},
 	})
 }
@@ -117,6 +121,7 @@ func (s *suite) setUp(env *testscript.Env) error {
 	env.Setenv("REPO", s.repository)
 	env.Setenv("TENANT", tenant)
 	env.Values[ownServerKey{}] = &ownServer{}
+	startRecorder(env, tenant)
 
 	return s.signIn(s.shared, tenant, env.Setenv)
 }

@@ -195,6 +195,13 @@ func cmdCapture(ts *testscript.TestScript, args []string) {
 	ts.Setenv(args[0], value)
 }
 
+// cmdExpand replaces the variables in files with their values.
+func cmdExpand(ts *testscript.TestScript, files []string) {
+	for _, file := range files {
+		ts.Check(os.WriteFile(ts.MkAbs(file), []byte(os.Expand(ts.ReadFile(file), ts.Getenv)), 0o600))
+	}
+}
+
 func cmdSite(ts *testscript.TestScript, args []string) {
 	site := httptest.NewServer(http.FileServer(http.Dir(ts.MkAbs(args[0]))))
 	ts.Defer(site.Close)
