@@ -29,7 +29,10 @@ func TestSeventhReleasesLedgerIsFound_I5_M4(t *testing.T) {
 	check(t, os.Rename(key, filepath.Join(data, "master-key")))
 	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data)
 	s.run(asOperator, "backup", "replay", onlyFile(t, backups, "*.ledger"), "--yes")
-	s.await("the erasure", func() bool { return strings.Contains(s.run("acme", "receipt", "list", "--json"), "/erased") })
+	s.await(
+		"the erasure",
+		func() bool { return strings.Contains(s.run("acme", "receipt", "list", "--json"), "/erased") },
+	)
 	s.run("acme", "doc", "text", "notes", "kept")
 }
 
@@ -51,7 +54,10 @@ func makeLedger(t *testing.T, old program) {
 
 	// The next backup also writes a ledger, for which the schedule would take an hour.
 	m.run("acme", "doc", "delete", "notes", "erased")
-	m.await("the erasure", func() bool { return strings.Contains(m.run("acme", "receipt", "list", "--json"), "/erased") })
+	m.await(
+		"the erasure",
+		func() bool { return strings.Contains(m.run("acme", "receipt", "list", "--json"), "/erased") },
+	)
 	m.run(asOperator, "backup", "run")
 	m.end(nil)
 

@@ -15,12 +15,12 @@ func TestOnlyAdditionsPass_I5(t *testing.T) {
 		old, now string
 		passes   bool
 	}{
-		"a further field":   {`{"hits": [{"a": 1}]}`, `{"hits": [{"a": 1, "b": 2}], "c": [3]}`, true},
-		"a further warning": {`{"warnings": ["b"]}`, `{"warnings": ["a", "b"]}`, true},
+		"a further field":    {`{"hits": [{"a": 1}]}`, `{"hits": [{"a": 1, "b": 2}], "c": [3]}`, true},
+		"a further warning":  {`{"warnings": ["b"]}`, `{"warnings": ["a", "b"]}`, true},
 		"a further sentence": {`{"notes": ["It is 1."]}`, `{"notes": ["It is 1. Or 2."]}`, true},
-		"another time":      {`{"createTime": "1"}`, `{"createTime": "2"}`, true},
+		"another time":       {`{"createTime": "1"}`, `{"createTime": "2"}`, true},
 
-		"a longer number": {`{"notes": ["It is 1."]}`, `{"notes": ["It is 1.5."]}`, false},
+		"a longer number":  {`{"notes": ["It is 1."]}`, `{"notes": ["It is 1.5."]}`, false},
 		"a lost time":      {`{"createTime": "1"}`, `{}`, false},
 		"a record's score": {`{"record": {"score": 1}}`, `{"record": {"score": 2}}`, false},
 		"a lost warning":   {`{"warnings": ["a", "b"]}`, `{"warnings": ["b"]}`, false},

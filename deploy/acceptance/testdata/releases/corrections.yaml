@@ -10,7 +10,7 @@
 - why: A merged price reached only the first of its records.
   releases: [0.7.0]
   scenario: workbooks
-  steps: [merged-rows, merged-filter]
+  steps: [merged-import, merged-rows, merged-filter]
   as_in: 0.6.0
 
 - why: The newest entry of the backup folder was a ledger, which has no documents.
