@@ -29,10 +29,7 @@ func TestSeventhReleasesLedgerIsFound_I5_M4(t *testing.T) {
 	check(t, os.Rename(key, filepath.Join(data, "master-key")))
 	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data)
 	s.run(asOperator, "backup", "replay", onlyFile(t, backups, "*.ledger"), "--yes")
-	s.await(
-		"the erasure",
-		func() bool { return strings.Contains(s.run("acme", "receipt", "list", "--json"), "/erased") },
-	)
+	s.awaitErasure()
 	s.run("acme", "doc", "text", "notes", "kept")
 }
 
@@ -54,16 +51,19 @@ func makeLedger(t *testing.T, old program) {
 
 	// The next backup also writes a ledger, for which the schedule would take an hour.
 	m.run("acme", "doc", "delete", "notes", "erased")
-	m.await(
-		"the erasure",
-		func() bool { return strings.Contains(m.run("acme", "receipt", "list", "--json"), "/erased") },
-	)
+	m.awaitErasure()
 	m.run(asOperator, "backup", "run")
 	m.end(nil)
 
 	move(onlyFile(t, backups, "*.ledger"))
 	move(filepath.Join(data, "master-key"))
 	write(t, seventh+"ledger.tar.zst", pack(t, saved))
+}
+
+func (s *server) awaitErasure() {
+	s.await("the document's receipt", func() bool {
+		return strings.Contains(s.run("acme", "receipt", "list", "--json"), "notes/documents/erased")
+	})
 }
 
 func onlyFile(t *testing.T, dir, pattern string) string {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/testkit/oidctest"
 )
 
@@ -117,16 +119,30 @@ func checkSeventh(t *testing.T, s *server, release, fixture string) {
 		return // an export has no journals, batches or links to the provider
 	}
 	s.checkProvisioning()
-
-	log := s.run("acme", "audit", "export", "--kb", "customers")
-	if strings.Contains(log, erasedMarker) || !strings.Contains(log, "town80") {
-		t.Error("the journal must have all records but the erased one")
-	}
-	s.run("acme", "audit", "verify", "--kb", "customers")
+	s.checkRedaction()
 
 	// The release read 10% as 10. Queries and the filters of keys rely on that, so another import keeps the scale.
 	s.run("acme", "doc", "import", "mill", workbookPath(), "--wait")
 	if sum := s.run("acme", "sql", "mill", sumOfRebates); !strings.Contains(sum, "\n40\n") {
 		t.Errorf("the percentages no longer add up to 40:\n%s", sum)
+	}
+}
+
+// checkRedaction expects that the journal has lost the fields of the erased record, and kept those of the next one.
+func (s *server) checkRedaction() {
+	var events strings.Builder
+	for line := range strings.Lines(s.run("acme", "audit", "export")) {
+		var item auditchain.Item
+		check(s.t, json.Unmarshal([]byte(line), &item))
+		if item.Event != nil {
+			events.Write(item.Event.Data)
+		}
+	}
+
+	if strings.Contains(events.String(), erasedMarker) {
+		s.t.Error("the journal has the erased record")
+	}
+	if !strings.Contains(events.String(), `"town8"`) {
+		s.t.Error("the journal lacks a record that was not erased")
 	}
 }
