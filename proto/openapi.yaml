@@ -9294,6 +9294,11 @@ components:
           type: string
           pattern: ^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
           maxLength: 64
+        reading:
+          $ref: "#/components/schemas/TableReading"
+          description: |-
+            How an import has read the records' file. It is stored with the batch, if the caller may see all
+            documents of that.
     BatchUpsertDocumentsResponse:
       type: object
       properties:
@@ -15745,6 +15750,11 @@ components:
             Set if the filter selects documents of this page that it may not be meant to. Show it before
             deleting them.
           type: string
+        reading:
+          $ref: "#/components/schemas/TableReading"
+          description: |-
+            How the request's batch was last imported, if that is known and the caller may see all its
+            documents.
     ListDraftsRequest:
       type: object
       required:
@@ -16984,6 +16994,18 @@ components:
             number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
             number for integers from 2^53 on, which a double cannot tell apart.
           type: string
+        percentScale:
+          description: |-
+            Set if the number is a percentage: "fraction" if 15% is 0.15, and "number" if it is 15. Filters
+            need it to compare the number with 15%. An update that leaves it out keeps it. Not in lists.
+          type: string
+          enum:
+            - ""
+            - fraction
+            - number
+        merged:
+          description: The number repeats that of the record before, because a workbook has merged their cells.
+          type: boolean
     MoveSourcesRequest:
       type: object
       properties:
@@ -17878,6 +17900,11 @@ components:
         chunks:
           $ref: "#/components/schemas/ChunkList"
           description: Chunks that you made yourself, instead of text.
+        mergedKeys:
+          description: The metadata keys whose numbers get MetadataValue.merged, also if they come from fields.
+          type: array
+          items:
+            type: string
     RecordOutcome:
       description: |-
         What a bulk call did with one record.
@@ -20266,7 +20293,8 @@ components:
         columnTypes:
           description: |-
             Types by the names of columns: text, number or date. number:point and number:comma also name the
-            decimal separator, and date:dmy, date:mdy and date:ymd the order.
+            decimal separator, and date:dmy, date:mdy and date:ymd the order. fraction is a number for which
+            15% is 0.15.
           type: object
           propertyNames:
             minLength: 1
@@ -20304,6 +20332,36 @@ components:
           description: The sheet, if that file has several. Output only.
           type: string
           maxLength: 1200
+    TableReading:
+      description: The choices that an import has made for a table. Later imports repeat them instead of guessing.
+      type: object
+      required:
+        - header
+      properties:
+        header:
+          description: A checksum of the header, or of the field names of JSON, and of the id prefix.
+          type: string
+          minLength: 1
+          maxLength: 16
+        idFields:
+          description: "The fields that identify a record. None: its content does."
+          type: array
+          items:
+            type: string
+            maxLength: 64
+          maxItems: 64
+        percentScales:
+          description: "How each metadata key with percentages has 15%: \"fraction\" for 0.15, \"number\" for 15, or \"text\"."
+          type: object
+          propertyNames:
+            maxLength: 64
+          additionalProperties:
+            type: string
+            enum:
+              - fraction
+              - number
+              - text
+          maxProperties: 64
     TableRow:
       description: A row of a table or of a result.
       type: object

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/records"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -37,6 +38,10 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		if !r.GetCount() && r.GetBatch() != "" {
 			out.StateCounts = kbread.CountBatch(g.kb, r.GetBatch())
+		}
+		if r.GetBatch() != "" &&
+			m.GetHeader().GetScopedCaller() == nil { // a token's filter and hidden fields hide more
+			out.Reading = records.ReadingProto(g.kb.TableReading(r.GetBatch()))
 		}
 	})
 	var page kbread.Page

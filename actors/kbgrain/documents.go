@@ -202,6 +202,10 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 		return kb.AddRequest{}, err
 	}
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
+	if !g.cfg.Allows(kb.FeatureTableReadings) { // drafts do not pass [kb.Fit]
+		types = types.Unmarked()
+	}
+
 	onDuplicate := cmp.Or(spec.GetOnDuplicate(), granaryv1.OnDuplicate(kb.DuplicateReturn))
 	return g.work.quota.completeRequest(kb.AddRequest{
 		ID:          spec.GetDocumentId(),

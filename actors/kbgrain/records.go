@@ -20,13 +20,19 @@ func decideUpsert(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	out := &nodev1.RecordResults{
 		Results: make([]*granaryv1.RecordResult, len(list)),
 	}
+	batch, reading := readingOf(g, m.GetUpsertDocuments())
+
+	acceptsAny := false
 	for i, a := range list {
 		old, blob := g.kb.Document(a.GetSpec().GetDocumentId()), a.GetSource().GetBlob()
 		var added kb.Addition
 		q, err := g.admitAddition(a)
 		if err == nil {
+			q.Types = q.Types.WithScales(reading.Scales, old)
 			added, err = records.Upsert(q)
 		}
+		acceptsAny = acceptsAny || err == nil
+
 		out.Results[i] = recordResult(old == nil, !added.Exists || added.Updated, err)
 		if err == nil && old != nil && q.Batch != "" && q.Batch != old.Batch {
 			out.Results[i].PreviousBatch = old.Batch
@@ -43,6 +49,10 @@ func decideUpsert(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	}
 	if len(out.GetMissingSources()) > 0 {
 		return decision{reply: recordsReply(g.kb, &nodev1.RecordResults{MissingSources: out.GetMissingSources()})}, nil
+	}
+
+	if acceptsAny {
+		records.Events = append(records.Events, g.kb.RememberReading(batch, reading)...)
 	}
 	return decision{events: records.Events, reply: recordsReply(g.kb, out)}, nil
 }

@@ -47,11 +47,28 @@ func checkTableDeclaration(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall
 
 func decideDeclareTable(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	d := m.GetDeclareTable()
-	events, err := g.kb.DeclareTable(d.GetTable(), d.GetDocumentId(), records.LayoutOf(d))
+	layout := records.LayoutOf(d)
+	if layout.DeclaresFractions() && !g.cfg.Allows(kb.FeatureTableReadings) {
+		return decision{}, kb.UpgradeUnfinished()
+	}
+	events, err := g.kb.DeclareTable(d.GetTable(), d.GetDocumentId(), layout)
 
 	// The reply is stored under the idempotency key, so it has nothing that an erasure would have to remove.
 	reply := func() *nodev1.KnowledgeBaseReply { return tableDeclaredReply(&granaryv1.DeclareTableResponse{}) }
 	return decision{events: events, reply: reply}, err
+}
+
+// readingOf returns the batch of some records, and the reading that comes with them or else the stored one.
+func readingOf(g *kbGrain, call *nodev1.UpsertDocuments) (batch string, _ kb.TableReading) {
+	if len(call.GetDocuments()) == 0 || !g.cfg.Allows(kb.FeatureTableReadings) {
+		return "", kb.TableReading{}
+	}
+
+	batch = call.GetDocuments()[0].GetSpec().GetBatch()
+	if call.GetReading() == nil {
+		return batch, g.kb.TableReading(batch)
+	}
+	return batch, records.ReadingOf(call.GetReading())
 }
 
 func tableDeclaredReply(out *granaryv1.DeclareTableResponse) *nodev1.KnowledgeBaseReply {

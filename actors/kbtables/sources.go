@@ -212,7 +212,14 @@ func (r *Reader) fieldsOf(d *kb.Document, table *entry) []tablequery.Field {
 
 	for _, key := range slices.Sorted(maps.Keys(d.Metadata)) {
 		if !r.hidesField(key) {
-			fields = append(fields, tablequery.Field{Name: key, Text: d.Metadata[key], Type: fieldTypes[d.Types[key]]})
+			typ := d.Types[key]
+			fields = append(fields, tablequery.Field{
+				Name:     key,
+				Text:     d.Metadata[key],
+				Type:     fieldTypes[typ.Unmarked()],
+				IsMerged: typ.IsMerged(),
+				Scale:    typ.Scale(),
+			})
 		}
 	}
 	return fields

@@ -25,7 +25,8 @@ type Options struct {
 	Layouts []settings.TableLayout
 
 	SendsFields  bool
-	MetadataOnly bool           // a record is only an id and the metadata to set
+	MetadataOnly bool // a record is only an id and the metadata to set
+	Reading      kb.TableReading
 	Imported     []*v1.Document `json:"-"`
 }
 
@@ -37,8 +38,8 @@ type Entry struct {
 
 	// Written has the cells that became lists, numbers or times by a guess of their notation, by metadata key.
 	Written map[string]string
-	// Percents has the numbers that earlier releases stored for the cells such as 15%, by metadata key.
-	Percents map[string]string
+	// Percents has the cells with percentages, by metadata key.
+	Percents map[string]Percent
 	// The fields that it adds to [Mapping.Omitted] and [Mapping.Unconverted].
 	Omitted, Unconverted []string
 }
@@ -73,6 +74,7 @@ func Convert(ctx context.Context, o Options, data io.Reader, sink Sink) (err err
 		Dialect:     o.Dialect,
 		Layouts:     o.Layouts,
 		SendsFields: o.SendsFields,
+		Reading:     o.Reading,
 		Imported:    o.Imported,
 	}
 
@@ -143,6 +145,7 @@ func (c *converter) entryOf(row Row) Entry {
 	r, err := convert(row)
 	if r != nil {
 		r.DocumentId = c.distinctID(r.GetDocumentId(), row)
+		r.MergedKeys = m.mergedKeys(row)
 	}
 
 	e := Entry{
@@ -181,4 +184,14 @@ func (m *Mapping) noteWritten(name, key, text string, v *v1.MetadataValue) {
 		}
 		m.written[key] = text
 	}
+}
+
+// mergedKeys returns the keys of the values that a row repeats from merged cells above it.
+func (m *Mapping) mergedKeys(row Row) (keys []string) {
+	for _, name := range row.merged {
+		if !m.isHidden(name) {
+			keys = append(keys, row.keyOf(name))
+		}
+	}
+	return keys
 }

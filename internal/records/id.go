@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -34,13 +33,6 @@ func DocumentID(id string) string {
 }
 
 func (m *Mapping) id(row Row) (string, error) {
-	if row.percents != nil {
-		row.Fields = maps.Clone(row.Fields)
-		for name, fraction := range row.percents {
-			row.Fields[name] = cell(fraction)
-		}
-	}
-
 	if len(m.ID) == 0 {
 		return hashID(m.labelled(row, row.derived...)), nil
 	}
@@ -107,6 +99,11 @@ func (m *Mapping) derivesID(d *v1.Document) bool {
 
 // inferID sets the id field. Earlier imports decide first, because another choice would duplicate their records.
 func (s *sample) inferID(m *Mapping, imported []*v1.Document) error {
+	if last := m.file.Reading; last.Header == m.Reading.Header {
+		m.ID = last.IDFields
+		return nil
+	}
+
 	guess := s.guessID()
 	if fields, ok := s.importedID(*m, guess, imported); ok {
 		m.ID = fields
@@ -126,6 +123,9 @@ func (s *sample) inferID(m *Mapping, imported []*v1.Document) error {
 // fields that fit most documents, it chooses the one by which most records find their document.
 func (s *sample) importedID(m Mapping, guess []string, imported []*v1.Document) (fields []string, ok bool) {
 	candidates := [][]string{guess, nil}
+	if last := m.file.Reading.IDFields; len(last) > 0 && guess == nil { // a column may have been added
+		candidates = append(candidates, last)
+	}
 	for _, name := range s.names {
 		if slices.Contains(strings.Fields(idNames), fold(name)) || idSuffix.MatchString(name) {
 			candidates = append(candidates, []string{name})

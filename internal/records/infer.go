@@ -89,6 +89,10 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		needsDate:    roles.Date != nil,
 		file:         f,
 	}
+	m.Reading.Header = f.checksum(m.Columns)
+	if f.header != nil {
+		m.Reading.Header = f.checksum(f.header)
+	}
 	if f.SendsFields {
 		s.listed = s.listedNames()
 	}
@@ -114,6 +118,8 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 			m.notations[name] = nil
 		}
 	}
+	m.Reading.IDFields = m.ID
+	s.describePercents(m)
 
 	if f.SendsFields {
 		s.useFields(m, roles)

@@ -35,7 +35,8 @@ type event struct {
 	Line                 int
 	Record               []byte
 	Problem              string
-	Written, Percents    map[string]string
+	Written              map[string]string
+	Percents             map[string]Percent
 	Omitted, Unconverted []string
 }
 

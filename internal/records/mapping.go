@@ -39,6 +39,9 @@ type Mapping struct {
 	Columns     []string          `json:"-"` // the fields of the sample
 	Prose       []string          `json:"-"` // the fields that look like text, if the caller has named none
 
+	Reading  kb.TableReading          `json:"-"` // with only the declared fractions as its scales
+	Percents map[string]PercentColumn `json:"-"` // by metadata key
+
 	file         *File
 	unusedVector []string // the field with an embedding that the knowledge base does not take
 	notations    map[string]notation
@@ -46,9 +49,9 @@ type Mapping struct {
 	keepsStrings map[string]bool // fields that are typed only in the metadata, because some values have words or marks
 	losesZeros   map[string]bool // fields with numbers such as 2.50, which metadata spells differently
 	infersLists  bool
-	written      map[string]string // see [Entry.Written]
-	percents     map[string]string // see [Entry.Percents]
-	needsDate    bool              // an unreadable date fails its record
+	written      map[string]string  // see [Entry.Written]
+	percents     map[string]Percent // see [Entry.Percents]
+	needsDate    bool               // an unreadable date fails its record
 }
 
 // Record converts a row. With an error, the result still has the document id if that is known.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -52,8 +53,10 @@ type Row struct {
 	derived []string
 	// fractions names the fields whose fractions a workbook stores as numbers, so that their point is a decimal point.
 	fractions []string
-	// percents has the fractions that a workbook stores for the fields that became 15%. The hash uses those.
-	percents map[string]string
+	// percents names the fields whose fractions a workbook shows as percentages.
+	percents []string
+	// merged names the fields that repeat a merged cell above.
+	merged []string
 }
 
 // keyOf returns the metadata key of a field.
@@ -82,10 +85,13 @@ type File struct {
 	// and metadata, which is all that earlier releases take.
 	SendsFields bool
 
-	// Imported has some documents of earlier imports of the file. [File.Infer] keeps the id field that they have.
+	// Reading has the header and the id fields of the last import. If there is none, or the columns have changed,
+	// they are guessed from Imported, which has some documents of earlier imports.
+	Reading  kb.TableReading
 	Imported []*v1.Document
 
 	// Set before the first row of a table.
+	header    []string
 	columns   []string
 	separator string
 	layout    settings.TableLayout // of its sheet

@@ -49,7 +49,7 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 	if kind, _ := j.DetectArchive(); kind != core.KindXLSX {
 		return errFormat
 	}
-	t := &table{file: f, yield: yield, aligned: true, fractional: map[string]bool{}}
+	t := &table{file: f, yield: yield, aligned: true}
 	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []core.Cell) bool {
 		r := tableRow{line: row, number: row, sheetCells: cells}
 		for _, c := range cells {
@@ -88,18 +88,16 @@ func (f *File) chooseSheet(names []string) (int, error) {
 type table struct {
 	file      *File
 	yield     func(Row) bool
-	aligned   bool       // a cell cannot have slipped into another column
-	first     []tableRow // held back until the header is known
-	hasBegun  bool       // it is known
-	header    []string
+	aligned   bool            // a cell cannot have slipped into another column
+	first     []tableRow      // held back until the header is known
+	hasBegun  bool            // it is known
 	headerRow []string        // its first row as the file has it
 	named     map[string]bool // the names of the columns
 	stopped   bool
 
-	leading    []core.Row // up to [SampleRows]
-	totals     declaredTotals
-	fractional map[string]bool // see [table.keepsFractions]
-	err        error           // of a declared header
+	leading []core.Row // up to [SampleRows]
+	totals  declaredTotals
+	err     error // of a declared header
 }
 
 type tableRow struct {
@@ -139,7 +137,7 @@ func (t *table) finish(err error) error {
 	if err == nil && !t.hasBegun && len(t.first) > 0 {
 		t.findHeader()
 	}
-	if err == nil && !t.stopped && len(t.leading) < SampleRows && len(t.header) <= core.HeaderScanColumns {
+	if err == nil && !t.stopped && len(t.leading) < SampleRows && len(t.file.header) <= core.HeaderScanColumns {
 		t.noteLayout()
 	}
 	if err == nil && !t.stopped {
@@ -182,11 +180,7 @@ func (t *table) chooseHeader() sheet.Header {
 	}
 	plain, found := sheet.PlainHeader(texts), sheet.FindHeader(texts)
 
-	wasUsed := slices.ContainsFunc(t.file.Imported, func(d *v1.Document) bool {
-		return slices.ContainsFunc(plain.Names, func(name string) bool {
-			return d.GetMetadata()[name] != "" && !slices.Contains(found.Names, name)
-		})
-	})
+	wasUsed := t.file.usedPlainHeader(plain.Names, found.Names)
 	if found.Names == nil && !found.IsDoubtful && !wasUsed { // the first row has its own date, as a booking does
 		t.file.Note(fmt.Sprintf("line %d is a record, so the fields are named column_1, column_2 and so on",
 			t.first[found.From].line))
@@ -198,10 +192,26 @@ func (t *table) chooseHeader() sheet.Header {
 	return found
 }
 
+// usedPlainHeader reports whether earlier imports have used the plain header instead of the one that was found.
+func (f *File) usedPlainHeader(plain, found []string) bool {
+	switch f.Reading.Header {
+	case f.checksum(found):
+		return false
+	case f.checksum(plain):
+		return true
+	}
+
+	return slices.ContainsFunc(f.Imported, func(d *v1.Document) bool {
+		return slices.ContainsFunc(plain, func(name string) bool {
+			return d.GetMetadata()[name] != "" && !slices.Contains(found, name)
+		})
+	})
+}
+
 // findHeader skips the titles and the header, and emits the other rows that were held back.
 func (t *table) findHeader() {
 	h := t.chooseHeader()
-	t.hasBegun, t.header = true, h.Names
+	t.hasBegun, t.file.header = true, h.Names
 
 	switch layout := t.file.layout; {
 	case h.Names == nil && layout.HeaderRow > 0:
@@ -211,7 +221,7 @@ func (t *table) findHeader() {
 		t.noteHeader(h)
 	}
 
-	for _, name := range t.header {
+	for _, name := range t.file.header {
 		t.addColumn(strings.ToValidUTF8(name, "?"))
 	}
 	for _, r := range t.first[h.To:] {
@@ -227,7 +237,7 @@ func (t *table) noteHeader(h sheet.Header) {
 	if h.To > at+1 {
 		t.file.Note(fmt.Sprintf("the header goes on to line %d", t.first[h.To-1].line))
 	}
-	if slices.ContainsFunc(t.header, looksLikeValue) && !t.file.layout.DeclaresHeader() {
+	if slices.ContainsFunc(t.file.header, looksLikeValue) && !t.file.layout.DeclaresHeader() {
 		t.file.Note(fmt.Sprintf("using line %d as the header; if it is a record, pass --no-header", t.first[at].line))
 	}
 }
@@ -288,9 +298,10 @@ func (t *table) addSheetFields(row *Row, cells []core.Cell) {
 		if c.IsMerged {
 			row.Fields[name] = cellOf(strings.TrimSpace(c.Text))
 			row.derived = append(row.derived, name)
+			row.merged = append(row.merged, name)
 		}
 		if c.IsPercent {
-			t.setPercent(row, name)
+			row.percents = append(row.percents, name)
 		}
 
 		if c.Link != "" && !t.named[name+linkSuffix] {
@@ -312,9 +323,9 @@ func (t *table) fields(r tableRow) (map[string]any, error) {
 		return nil, errors.New("a quotation mark is not closed")
 	case len(r.cells) > maxFields:
 		return nil, errTooWide
-	case len(r.cells) > len(t.header) && !t.aligned && t.header != nil:
+	case len(r.cells) > len(t.file.header) && !t.aligned && t.file.header != nil:
 		return nil, fmt.Errorf("the row has %d fields, but the header has %d; quote values that contain the separator",
-			len(r.cells), len(t.header))
+			len(r.cells), len(t.file.header))
 	}
 	fields := make(map[string]any, len(r.cells))
 	for i, text := range r.cells {

@@ -279,7 +279,7 @@ func facetTypeOf(v column.Value) kb.ValueType {
 	if v.InList {
 		return kb.ValueList
 	}
-	return v.Type
+	return v.Type.Unmarked()
 }
 
 // countRanges evaluates the filter of each range, so that its count is what selecting it returns.

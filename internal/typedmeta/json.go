@@ -87,7 +87,7 @@ func Marshal(m proto.Message) ([]byte, error) {
 
 // roundedNumber matches the protobuf JSON of a value with a decimal. It cannot match inside a
 // string, where quotes are escaped.
-var roundedNumber = regexp.MustCompile(`\{"number": ?-?\d+, ?"decimal": ?"(-?\d+)"\}`)
+var roundedNumber = regexp.MustCompile(`\{"number": ?-?\d+, ?"decimal": ?"(-?\d+)"([,}])`)
 
 // ExactJSON rewrites protobuf JSON so that metadata numbers have all their digits. A parser that
 // reads doubles gets the same value as before. The result may be data itself.
@@ -95,5 +95,5 @@ func ExactJSON(data []byte) []byte {
 	if !bytes.Contains(data, []byte(`decimal":`)) {
 		return data
 	}
-	return roundedNumber.ReplaceAll(data, []byte(`{"number":$1,"decimal":"$1"}`))
+	return roundedNumber.ReplaceAll(data, []byte(`{"number":$1,"decimal":"$1"$2`))
 }

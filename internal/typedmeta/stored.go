@@ -31,7 +31,11 @@ func ToStored(plain map[string]string, typed map[string]*v1.MetadataValue) (map[
 func valueOf(v *v1.MetadataValue) (string, kb.ValueType) {
 	switch value := v.GetValue().(type) {
 	case *v1.MetadataValue_Number:
-		return NumberText(v), kb.ValueNumber
+		typ := kb.ValueNumber.WithScale(kb.PercentScale(v.GetPercentScale()))
+		if v.GetMerged() {
+			typ = typ.AsMerged()
+		}
+		return NumberText(v), typ
 	case *v1.MetadataValue_Boolean:
 		return strconv.FormatBool(value.Boolean), kb.ValueBoolean
 	case *v1.MetadataValue_Time:
@@ -55,9 +59,10 @@ func FromStored(texts map[string]string, types kb.ValueTypes) map[string]*v1.Met
 }
 
 func valueProto(text string, typ kb.ValueType) *v1.MetadataValue {
-	switch typ {
+	switch typ.Unmarked() {
 	case kb.ValueNumber:
 		if v, err := ParseNumber(text); err == nil {
+			v.PercentScale, v.Merged = string(typ.Scale()), typ.IsMerged()
 			return v
 		}
 	case kb.ValueList:

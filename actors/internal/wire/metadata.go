@@ -13,7 +13,7 @@ import (
 func KeepExactNumbers(texts map[string]string, typed map[string]*granaryv1.MetadataValue, d *kb.Document) {
 	for key, v := range typed {
 		number, ok := v.GetValue().(*granaryv1.MetadataValue_Number)
-		if !ok || v.GetDecimal() != "" || d.Types[key] != kb.ValueNumber {
+		if !ok || v.GetDecimal() != "" || !d.Types[key].IsNumber() {
 			continue
 		}
 		if stored, err := strconv.ParseFloat(d.Metadata[key], 64); err == nil && stored == number.Number {

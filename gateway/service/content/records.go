@@ -31,6 +31,7 @@ func (s documents) BatchUpsertDocuments(
 		return nil, kb.UpgradeUnfinished()
 	}
 	u := &upsert{documents: s, owner: owner, key: rpc.TakeRequestID(&req.RequestId)}
+	u.call.Reading = req.GetReading()
 	if u.call.RequestHash, err = hashIfKeyed(ctx, req, u.key); err != nil {
 		return nil, err
 	}
@@ -173,7 +174,7 @@ func (u *upsert) admit(r *v1.Record, batch string) error {
 			return err
 		}
 	}
-	u.add(spec, source, content)
+	u.add(r, spec, source, content)
 	return nil
 }
 
@@ -202,11 +203,17 @@ func (u *upsert) admitFields(r *v1.Record, batch string) error {
 		spec.Metadata = d.Metadata
 	}
 
-	u.add(spec, &nodev1.SourceRef{VectorDimensions: new(int32(len(r.GetVector())))}, d.Source)
+	u.add(r, spec, &nodev1.SourceRef{VectorDimensions: new(int32(len(r.GetVector())))}, d.Source)
 	return nil
 }
 
-func (u *upsert) add(spec *v1.DocumentSpec, source *nodev1.SourceRef, content []byte) {
+func (u *upsert) add(r *v1.Record, spec *v1.DocumentSpec, source *nodev1.SourceRef, content []byte) {
+	for _, key := range r.GetMergedKeys() {
+		if v := spec.GetTypedMetadata()[key]; v != nil {
+			v.Merged = true
+		}
+	}
+
 	source.SizeBytes, source.Sha256 = int64(len(content)), hashOf(content)
 	u.call.Documents = append(u.call.Documents, &nodev1.AddDocument{Spec: spec, Source: source})
 	u.contents = append(u.contents, content)

@@ -62,6 +62,7 @@ func isOrdinary(r *v1.Record) bool {
 	}
 	for key, v := range r.GetTypedMetadata() {
 		if !isOrdinaryKey(key) || v.GetValue() == nil || v.GetList() != nil || v.GetDecimal() != "" ||
+			v.GetPercentScale() != "" ||
 			len(v.GetText()) > safeValueBytes ||
 			math.IsNaN(v.GetNumber()) ||
 			math.IsInf(v.GetNumber(), 0) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -103,7 +104,8 @@ func (s documentService) importFile(
 	var warnings []string
 	report := func(r *v1.ImportRecordsResponse) error {
 		warnings = append(warnings, inprocess.TakeWarnings(ctx)...)
-		r.Warnings = warnings[:min(len(warnings), maxImportWarnings)]
+		all := slices.Concat(r.GetWarnings(), warnings)
+		r.Warnings = all[:min(len(all), maxImportWarnings)]
 		return connection.Send(func() error { return send(r) })
 	}
 	return errorOfCall(s.importer.ImportRecords(ctx, call.Principal.Tenant, s.api, req, file, report))

@@ -256,10 +256,14 @@ func (r *AddRequest) checkExpiry() error {
 // updateDescription decides a metadata-only update of d. Fields that the request omits are kept.
 func (ds *Documents) updateDescription(r AddRequest, d *Document) Addition {
 	was, is := d.description(), ds.mergedDescription(r, d)
-	a := Addition{ID: d.ID, Exists: true, Updated: !was.sameContent(is)}
+	a := Addition{ID: d.ID, Exists: true}
 	if !was.same(is) {
 		a.Events = []Event{&DocumentUpdated{ID: d.ID, Description: is}}
 	}
+
+	// A record whose numbers only gain marks has not changed for its sender.
+	was.Types, is.Types = was.Types.Unmarked(), is.Types.Unmarked()
+	a.Updated = !was.sameContent(is)
 	return a
 }
 

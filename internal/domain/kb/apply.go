@@ -280,6 +280,9 @@ func (k *KB) put(old, now *Document) {
 	now.refreshGuards()
 	now.pruneDerived()
 	k.Documents.put(old, now)
+	if old != nil {
+		k.forgetEmptyBatch(old.Batch)
+	}
 	k.Versions.account(old, now)
 	k.Access.account(old, now)
 }

@@ -125,6 +125,11 @@ func samples() []kb.Event {
 			RunResult: kb.RunResult{Unchanged: 1, Failed: 2, Forbidden: 3, Error: &cause, Notes: []string{"n"},
 				Failures: []kb.PageFailure{{Address: "https://example.com/a", Reason: "R", Message: "m"}}},
 		},
+		&kb.TableRead{Batch: "t.xlsx", Reading: kb.TableReading{
+			Header:   "0badcafe",
+			IDFields: []string{"sku"},
+			Scales:   map[string]kb.PercentScale{"off": kb.ScaleFraction},
+		}},
 		&kb.TableDeclared{Name: "t.csv", Layout: settings.TableLayout{NoHeader: true, NoTotals: true}},
 		&kb.DocumentTableDeclared{Document: "a", Layout: settings.TableLayout{
 			Sheet:          "Q1",

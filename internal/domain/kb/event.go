@@ -251,6 +251,7 @@ func Events() []Event {
 		&DocumentDerived{},
 		&DocumentTableDeclared{},
 		&TableDeclared{},
+		&TableRead{},
 		&DocumentErasing{},
 		&Erasing{},
 		&Created{},

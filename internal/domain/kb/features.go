@@ -69,6 +69,8 @@ const (
 	FeatureIdentities
 	FeatureReplicas
 
+	FeatureTableReadings
+
 	FeatureLiveRestore
 
 	featureCount
@@ -151,6 +153,8 @@ var features = [featureCount]struct {
 		FormatSeventh,
 		"presets of single sign-on, requiring it, SCIM, and linking members to accounts",
 	},
+
+	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -30,7 +30,8 @@ const (
 	FormatFifth   = 5 // of release 6c5257ad
 	FormatSixth   = 6 // of release 604a1138
 	FormatSeventh = 7 // of release bc0ef38d
-	FormatNewest  = 7 // the one that this code writes
+	FormatEighth  = 8 // unreleased
+	FormatNewest  = 8 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.
@@ -84,6 +85,9 @@ func Fit(format int, events []Event) error {
 		return nil
 	}
 	for _, e := range events {
+		if format < FormatEighth {
+			dropMarks(e)
+		}
 		if format < FormatFourth {
 			dropWithin(e)
 		}

@@ -206,6 +206,8 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
+	case *TableRead:
+		k.applyTableRead(e)
 	case *TableDeclared:
 		k.Tables.apply(TableDeclaration(*e))
 	case *ConnectorSet, *ConnectorRemoved, *ConnectorRunBegun, *ConnectorRunEnded:

@@ -11,7 +11,7 @@ import (
 )
 
 // ValueType is the type of a metadata value, which is stored as text. Values match the field
-// numbers of granary.v1.MetadataValue.
+// numbers of granary.v1.MetadataValue. A number may have marks, so test for one with [ValueType.IsNumber].
 type ValueType uint8
 
 // The value types. ValueText is the default and is never stored.

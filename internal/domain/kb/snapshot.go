@@ -51,7 +51,8 @@ type image struct {
 	Access    *accessImage   `json:"access,omitempty"`
 	Documents []*Document    `json:"documents,omitempty"`
 
-	Tables []TableDeclaration `json:"tables,omitempty"`
+	Tables   []TableDeclaration `json:"tables,omitempty"`
+	Readings []TableRead        `json:"readings,omitempty"`
 
 	// See pagedMark.
 	Pages []string `json:"pages,omitempty"`
@@ -98,6 +99,7 @@ func (k *KB) image() image {
 		Tests:         k.Evaluation.tests,
 		Remarks:       k.Evaluation.remarks,
 		Tables:        k.Tables.declarations,
+		Readings:      k.Tables.readings,
 		Changed:       k.changed,
 		Keeping:       k.Versions.retention,
 	}
@@ -144,7 +146,7 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	k.created, k.updated, k.changed, k.initialLoad = im.Created, im.Updated, im.Changed, im.Filling
 	k.Documents.retention, k.Connectors.list, k.Versions.retention = im.Retention, im.Sites, im.Keeping
 	k.Evaluation.feedback, k.Evaluation.tests, k.Evaluation.remarks = im.Feedback, im.Tests, im.Remarks
-	k.Tables.declarations = im.Tables
+	k.Tables.declarations, k.Tables.readings = im.Tables, im.Readings
 	if k.Versions.retention.Oldest == 0 &&
 		im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
 		k.Versions.retention.Oldest = im.Revision

@@ -38,9 +38,10 @@ type DocumentTableDeclared TableDeclaration
 // Type implements [Event].
 func (*DocumentTableDeclared) Type() string { return "document.table_declared" }
 
-// Tables is the part of a [KB] that has the declarations of tables.
+// Tables is the part of a [KB] that has the declarations and readings of tables.
 type Tables struct {
 	declarations []TableDeclaration // replaced by each change, so that readers can keep it
+	readings     []TableRead        // likewise; the oldest first
 }
 
 // Declarations returns all declarations, the oldest first, whoever is reading. The result is read-only.

@@ -59,7 +59,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 	case "display_name":
 		is.Name = r.Name
 	case "metadata", "typed_metadata":
-		is.Metadata, is.Types = d.withFrontMatter(r.Metadata, r.Types)
+		is.Metadata, is.Types = d.withFrontMatter(r.Metadata, r.Types.WithScales(nil, d))
 		if !slices.Contains(r.Paths, "typed_metadata") {
 			is.Types = typesKept(d, is.Metadata)
 		}

@@ -177,7 +177,7 @@ func ParseTime(text string) (time.Time, bool) {
 
 // ValueOf converts a metadata value to JSON. A time at midnight becomes a day.
 func ValueOf(text string, typ kb.ValueType) Value {
-	switch typ {
+	switch typ.Unmarked() {
 	case kb.ValueNumber:
 		return Value{Kind: Number, Text: text}
 	case kb.ValueBoolean:

@@ -186,7 +186,7 @@ func (r *Record) applyEdits(leaves []leaf) {
 	for key, text := range r.metadata {
 		_, isExplicit := r.explicit[key]
 		was, had := original[key]
-		if had && was == text && (isExplicit || originalTypes[key] == r.types[key]) {
+		if had && was == text && (isExplicit || originalTypes[key] == r.types[key].Unmarked()) {
 			continue
 		}
 

@@ -27,7 +27,17 @@ type TableLayout struct {
 
 const maxLayoutBytes = 8 << 10
 
-var columnTypes = []string{"text", "number", "number:point", "number:comma", "date", "date:dmy", "date:mdy", "date:ymd"}
+// FractionType is the type of a column of numbers in which 15% is 0.15.
+const FractionType = "fraction"
+
+var columnTypes = []string{
+	"text", "number", "number:point", "number:comma", FractionType, "date", "date:dmy", "date:mdy", "date:ymd",
+}
+
+// DeclaresFractions reports whether some column has [FractionType].
+func (l TableLayout) DeclaresFractions() bool {
+	return slices.Contains(slices.Collect(maps.Values(l.Types)), FractionType)
+}
 
 // DeclaresHeader reports whether the header is not to be guessed.
 func (l TableLayout) DeclaresHeader() bool { return l.HeaderRow > 0 || l.NoHeader }

@@ -135,9 +135,12 @@ func (c *Conventions) FormatOf(declaredType string, sample []Cell) Format {
 	switch Type(typ) {
 	case Text:
 		return Format{Type: Text}
-	case Number:
+	case Number, settings.FractionType:
 		f, _ := own.numberFormat(sample)
 		f.readsCodes = true
+		if f.readsFractions = typ == settings.FractionType; f.readsFractions {
+			f.Unit = ""
+		}
 		return f
 	case Date:
 		return own.dateFormat(sample, true)

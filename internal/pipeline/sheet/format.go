@@ -65,7 +65,8 @@ type Format struct {
 	order    celltext.DateOrder
 
 	// Only a declaration makes 007 a number, and 46023 or 20260101 a date.
-	readsCodes bool
+	readsCodes     bool
+	readsFractions bool // 15% is 0.15
 }
 
 // Infer returns the format that most cells of a [Sample] have.
@@ -104,6 +105,9 @@ func (f Format) ReadNumber(c Cell) (plain string, ok bool) {
 	}
 
 	n, ok := c.number(f.notation)
+	if ok && f.readsFractions && n.Unit == "%" {
+		return celltext.FractionOf(n.Plain), true
+	}
 	return n.Plain, ok && (n.Unit == "" || n.Unit == f.Unit)
 }
 

@@ -16,6 +16,8 @@ const (
 	textSuffix = " (text)"
 	// filledSuffix names the one whose empty cells have the value above them.
 	filledSuffix = " (filled)"
+	// onceSuffix names the one that has a merged number only in its first row.
+	onceSuffix = " (once)"
 )
 
 // column is a column whose cells are still as they were written.
@@ -24,6 +26,9 @@ type column struct {
 	table    *table
 	isWanted bool         // else cells may be incomplete
 	cells    []sheet.Cell // may be shorter than the table
+
+	merged []int // the rows that repeat a merged cell, in order
+	scales scaleSet
 
 	check        sheet.Check
 	grouping     sheet.Grouping
@@ -172,6 +177,7 @@ func (c *column) asNumbers(format sheet.Format, sample []sheet.Cell) *typedColum
 		return nil
 	})
 	out.unit, out.check = format.Unit, c.check
+	c.warnOfMixedScales(&out.notes)
 
 	if format.Ambiguous != "" {
 		plain, _ := format.ReadNumber(sheet.Cell{Text: format.Ambiguous})

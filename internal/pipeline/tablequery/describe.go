@@ -62,6 +62,9 @@ func (t *table) describe() (out Table, found notes) {
 		out.Columns = append(out.Columns, typed.describe())
 		columns = append(columns, typed)
 		hasSum[c.name] = typed.typ == Number
+		if hasSum[c.name] && c.repeatsMerged() {
+			found.add(true, c.mergeWarning())
+		}
 		for i := range out.Sample {
 			out.Sample[i] = append(out.Sample[i], shorten(formatValue(typed.values[i]), maxSampleRunes))
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
@@ -49,6 +50,9 @@ type File struct {
 type Field struct {
 	Name, Text string
 	Type       Type // [Text] may turn out to be a number or a date
+
+	IsMerged bool            // see [kb.ValueType.IsMerged]
+	Scale    kb.PercentScale // of a number
 }
 
 // Type is the type of a column.

@@ -51,6 +51,7 @@ func (db *database) query(ctx context.Context, req Request) (*Response, error) {
 	out.Columns, out.Rows, out.RowCount = got.columns, got.rows, got.count
 
 	all := db.weighDoubts(ctx, req, tables, got)
+	all.addAll(db.weighMerges(ctx, req, tables, got))
 	all.addAll(found)
 	all.writeTo(out)
 	return out, nil
@@ -113,6 +114,9 @@ func (t *table) columnsFor(s Statement) (columns []*typedColumn) {
 			typed := filled.convert()
 			typed.name = name
 			columns = append(columns, typed)
+		}
+		if name := c.name + onceSuffix; s.Names(name) && !t.taken[strings.ToLower(name)] {
+			columns = append(columns, c.once(name))
 		}
 	}
 	return columns

@@ -56,6 +56,8 @@ func (t *recordTable) addRecord(fields []Field, wants func(column string) bool) 
 		}
 		if t.keeps(c) {
 			c.set(t.rows, sheet.Cell{Text: strings.TrimSpace(f.Text), Type: f.Type})
+			c.setMerged(t.rows, f.IsMerged)
+			c.scales.add(f)
 		}
 	}
 	t.rows++
@@ -124,15 +126,16 @@ func (t *recordTable) withRows(name string, rows []core.Row) *table {
 	out := &table{name: name, rows: len(rows), conventions: t.conventions, layout: t.layout}
 	for _, c := range t.columns {
 		copied := out.addColumn(c.name)
-		copied.isWanted = c.isWanted
+		copied.isWanted, copied.scales = c.isWanted, c.scales
 		if len(rows) == t.rows {
-			copied.cells = c.cells
+			copied.cells, copied.merged = c.cells, c.merged
 			continue
 		}
 
 		for n, r := range rows {
 			if r.Number <= len(c.cells) {
 				copied.set(n, c.cells[r.Number-1])
+				copied.setMerged(n, c.isMerged(r.Number-1))
 			}
 		}
 	}

@@ -147,7 +147,9 @@ func (db *database) addFound(name string, s *sheet.Table, layout settings.TableL
 			c := t.addColumn(sheet.TextAt(s.Header, i))
 			c.isWanted = db.wants(c.name)
 			for n := 0; c.isWanted && n < len(rows); n++ {
-				c.set(n, sheet.CellOf(rows[n].Cell(i)))
+				cell := rows[n].Cell(i)
+				c.set(n, sheet.CellOf(cell))
+				c.setMerged(n, cell.IsMerged)
 			}
 		}
 		db.addSectionColumn(t, s, rows)

@@ -19,6 +19,7 @@ type Statement struct {
 type token struct {
 	text string // without quotation marks
 	kind tokenKind
+	at   int // its offset in the query
 }
 
 type tokenKind uint8
@@ -36,12 +37,14 @@ var tokenPattern = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?(?:\*/|$)|'(?:[^']|'')
 // ParseStatement splits a query into tokens, as SQLite does.
 func ParseStatement(sql string) Statement {
 	s := Statement{names: make(map[string]bool)}
-	for _, text := range tokenPattern.FindAllString(sql, -1) {
+	for _, span := range tokenPattern.FindAllStringIndex(sql, -1) {
+		text := sql[span[0]:span[1]]
 		if strings.HasPrefix(text, "--") || strings.HasPrefix(text, "/*") {
 			continue
 		}
 
 		t := tokenOf(text)
+		t.at = span[0]
 		previous := s.at(len(s.tokens) - 1)
 		if t.isName() || t.kind == tokenString && previous.is("from", "join") { // SQLite accepts FROM 'a.csv'
 			s.names[strings.ToLower(t.text)] = true
@@ -61,15 +64,15 @@ func tokenOf(text string) token {
 	first := text[:1]
 	switch {
 	case len(text) > 1 && first == "[":
-		return token{text[1 : len(text)-1], tokenQuoted}
+		return token{text: text[1 : len(text)-1], kind: tokenQuoted}
 	case len(text) > 1 && first == "'":
-		return token{strings.ReplaceAll(text[1:len(text)-1], "''", "'"), tokenString}
+		return token{text: strings.ReplaceAll(text[1:len(text)-1], "''", "'"), kind: tokenString}
 	case len(text) > 1 && (first == `"` || first == "`"):
-		return token{strings.ReplaceAll(text[1:len(text)-1], first+first, first), tokenQuoted}
+		return token{text: strings.ReplaceAll(text[1:len(text)-1], first+first, first), kind: tokenQuoted}
 	case strings.ContainsAny(first, symbols):
-		return token{text, tokenSymbol}
+		return token{text: text, kind: tokenSymbol}
 	}
-	return token{text, tokenWord}
+	return token{text: text, kind: tokenWord}
 }
 
 func (t token) isName() bool { return t.kind == tokenWord || t.kind == tokenQuoted }
@@ -108,7 +111,8 @@ func IsWithin(name, table string) bool {
 
 // MayRead reports whether the statement may read a column.
 func (s Statement) MayRead(column string) bool {
-	return s.allColumns || s.Names(column) || s.Names(column+textSuffix) || s.Names(column+filledSuffix)
+	return s.allColumns || s.Names(column) || s.Names(column+textSuffix) || s.Names(column+filledSuffix) ||
+		s.Names(column+onceSuffix)
 }
 
 // keywords are common words of SQL that do not name a column unless they are quoted.
@@ -125,6 +129,7 @@ func (s Statement) Columns() (names []string, all bool) {
 
 		if t.isName() && !isNumber && !isKeyword && !previous.is("as", "from", "join") && !next.is("(", ".") {
 			name := strings.TrimSuffix(strings.ToLower(t.text), textSuffix)
+			name = strings.TrimSuffix(name, onceSuffix)
 			names = append(names, strings.TrimSuffix(name, filledSuffix))
 		}
 	}

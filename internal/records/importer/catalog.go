@@ -137,7 +137,7 @@ func hashValues(metadata map[string]string, types kb.ValueTypes) []uint64 {
 
 	hashes := make([]uint64, 0, len(metadata))
 	for key, text := range metadata {
-		hashes = append(hashes, maphash.Comparable(valueSeed, entry{key, text, types[key]}))
+		hashes = append(hashes, maphash.Comparable(valueSeed, entry{key, text, types[key].Unmarked()}))
 	}
 	return hashes
 }

@@ -42,6 +42,7 @@ type API struct {
 	Docs    granaryv1connect.DocumentServiceClient
 	KBs     granaryv1connect.KnowledgeBaseServiceClient
 	Tenants granaryv1connect.TenantServiceClient
+	Access  granaryv1connect.AccessServiceClient
 
 	// Retry makes a call, and repeats it after a transient error.
 	Retry func(ctx context.Context, call func(context.Context) error) error
@@ -54,6 +55,8 @@ type Observer interface {
 	Mapped(*Report)
 	// Note is told what was guessed, skipped or replaced.
 	Note(text string)
+	// Warn is told what may make results wrong, or admit other readers.
+	Warn(text string)
 	// Failed is told of each rejected record, but only of the first that a quota rejects.
 	Failed(Failure)
 	// Progressed is called after each step. pending counts the documents that the server has yet to process.

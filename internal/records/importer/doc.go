@@ -8,4 +8,5 @@
 //   - A file that would overwrite a different table, or prune most of its own, changes nothing unless it is forced.
 //   - A record gets the rule of its access field or of the whole import, or it fails.
 //   - A field that earlier imports stored as text stays text for filters, unless an option says how to read it.
+//   - A field keeps the scale of its percentages, unless a declaration names another.
 package importer

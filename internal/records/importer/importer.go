@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/client/bodylimit"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -35,9 +36,14 @@ type importer struct {
 	layouts           []settings.TableLayout
 	target            *v1.KnowledgeBase
 	stored            *catalog
-	imported          []*v1.Document // the first documents of earlier imports of the file
-	hasOtherDocuments bool           // the knowledge base has documents outside the batch
-	forecast          *forecast      // in a dry run
+	imported          *storedTable // by earlier imports of the file
+	hasOtherDocuments bool         // the knowledge base has documents outside the batch
+	forecast          *forecast    // in a dry run
+
+	earlier       []*storedTable             // see [importer.continueTable]
+	scales        map[string]kb.PercentScale // of the fields that have had a percentage
+	keys          []*v1.ApiKey               // the public ones
+	hasListedKeys bool
 
 	// sharedBatch can also have the records of files with other id prefixes. It is the one that --batch names, or
 	// the one that releases up to 0.4.0 named after the file alone.
@@ -56,6 +62,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		moved:    make(map[string]int),
 		repeated: make(map[string]int),
 		types:    newStoredTypes(),
+		scales:   make(map[string]kb.PercentScale),
 		lines:    make(map[string]int),
 	}
 
@@ -121,6 +128,9 @@ func (im *importer) add(ctx context.Context, e records.Entry) error {
 	if !im.admit(e) {
 		return nil
 	}
+	if err := im.rescale(ctx, e); err != nil {
+		return err
+	}
 	if err := im.keepStoredKeys(ctx, e.Record); err != nil {
 		return err
 	}
@@ -156,7 +166,6 @@ func (im *importer) admit(e records.Entry) bool {
 		return false
 	}
 	im.keepTexts(e)
-	im.keepNumbers(e)
 	return true
 }
 
@@ -185,6 +194,7 @@ func (im *importer) upsert(ctx context.Context, part []*v1.Record) error {
 		Parent:    im.KB,
 		Batch:     im.report.Batch,
 		Records:   part,
+		Reading:   records.ReadingProto(im.reading()),
 		RequestId: uuid.NewString(),
 	}
 	res, err := call(ctx, im.API, im.API.Docs.BatchUpsertDocuments, req)

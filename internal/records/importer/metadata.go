@@ -3,12 +3,14 @@ package importer
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/records"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -55,8 +57,19 @@ func (im *importer) updateAll(ctx context.Context) error {
 		if !im.admit(e) {
 			return nil
 		}
+		if err := im.rescale(ctx, e); err != nil {
+			return err
+		}
 
+		// An update comes without a reading, so each number says its scale itself.
 		r := e.Record
+		for key, v := range r.GetTypedMetadata() {
+			v.Merged = slices.Contains(r.GetMergedKeys(), key)
+			if scale := im.scales[key]; scale != kb.ScaleText {
+				v.PercentScale = string(scale)
+			}
+		}
+
 		unsent = append(unsent, &v1.MetadataUpdate{DocumentId: r.GetDocumentId(), SetMetadata: r.GetTypedMetadata()})
 		if size.Add(r) {
 			return flush()

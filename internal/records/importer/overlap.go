@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/record"
+	"granary.dev/granary/internal/records"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -90,7 +91,7 @@ func (im *importer) checkOverlaps(ctx context.Context, plan *importPlan) error {
 		if err != nil {
 			return err
 		}
-		im.types.observe(other.documents)
+		im.continueTable(other)
 		if isAccepted {
 			continue
 		}
@@ -106,33 +107,42 @@ func (im *importer) checkOverlaps(ctx context.Context, plan *importPlan) error {
 	return nil
 }
 
-// otherTable is a look at the batch that a file overlaps with.
-type otherTable struct {
+// storedTable is a look at the batch of a file, or at one that it overlaps with.
+type storedTable struct {
 	batch     string
 	size      int64
-	documents []*v1.Document // the first has the id of a record, and comes with its fields
+	reading   kb.TableReading
+	documents []*v1.Document // of an overlap, the first has the id of a record, and comes with its fields
 }
 
-func (im *importer) examine(ctx context.Context, batch, id string) (*otherTable, error) {
+func (im *importer) examine(ctx context.Context, batch, id string) (*storedTable, error) {
 	one, err := call(ctx, im.API, im.API.Docs.GetDocument, &v1.GetDocumentRequest{Name: documentName(im.KB, id)})
 	if err != nil {
 		return nil, err
 	}
 
-	other := &otherTable{batch: batch, documents: []*v1.Document{one.GetDocument()}}
-	if batch == "" {
-		return other, nil
+	other := &storedTable{}
+	if batch != "" {
+		other, err = im.lookAt(ctx, batch)
 	}
-
-	req := &v1.ListDocumentsRequest{Parent: im.KB, Batch: batch, PageSize: pageSize}
-	page, err := call(ctx, im.API, im.API.Docs.ListDocuments, req)
-	other.size = sumCounts(page.GetStateCounts())
-	other.documents = append(other.documents, page.GetDocuments()...)
+	other.documents = slices.Insert(other.documents, 0, one.GetDocument())
 	return other, err
 }
 
+// lookAt fetches the first documents of a batch. The table is never nil.
+func (im *importer) lookAt(ctx context.Context, batch string) (*storedTable, error) {
+	req := &v1.ListDocumentsRequest{Parent: im.KB, Batch: batch, PageSize: pageSize}
+	page, err := call(ctx, im.API, im.API.Docs.ListDocuments, req)
+	return &storedTable{
+		batch:     batch,
+		size:      sumCounts(page.GetStateCounts()),
+		reading:   records.ReadingOf(page.GetReading()),
+		documents: page.GetDocuments(),
+	}, err
+}
+
 // isFileOfChanges reports whether the file has the columns and the extent of changed rows of another batch.
-func (im *importer) isFileOfChanges(other *otherTable, o *overlap) bool {
+func (im *importer) isFileOfChanges(other *storedTable, o *overlap) bool {
 	// A file that changes every record is rather another table with the same columns, such as a translation.
 	changesAll := o.unrelated > 1 && int64(o.unrelated) == other.size
 	if changesAll && lettersOf(other.batch) != lettersOf(im.report.Batch) {

@@ -82,21 +82,20 @@ func (im *importer) sendsFields() bool {
 // findImported fetches the first documents of earlier imports of the file, and counts those of its batch.
 func (im *importer) findImported(ctx context.Context) error {
 	for _, batch := range im.batches() {
-		req := &v1.ListDocumentsRequest{Parent: im.KB, Batch: batch, PageSize: pageSize}
-		res, err := call(ctx, im.API, im.API.Docs.ListDocuments, req)
+		table, err := im.lookAt(ctx, batch)
 		if err != nil {
 			return err
 		}
 
 		if batch == im.report.Batch {
-			im.hasOtherDocuments = sumCounts(res.GetStateCounts()) < im.stored.total
+			im.hasOtherDocuments = table.size < im.stored.total
 		}
-		if im.imported = res.GetDocuments(); len(im.imported) > 0 {
+		if im.imported = table; len(table.documents) > 0 {
 			break
 		}
 	}
 
-	im.types.observe(im.imported)
+	im.continueTable(im.imported)
 	return nil
 }
 
@@ -132,7 +131,8 @@ func (im *importer) scan(ctx context.Context, each func(records.Entry) error) er
 		Roles:        im.Roles,
 		SendsFields:  im.sendsFields(),
 		MetadataOnly: im.UpdateMetadata,
-		Imported:     im.imported,
+		Reading:      im.imported.reading,
+		Imported:     im.imported.documents,
 	}, sink)
 	if failure, ok := errors.AsType[*records.FileError](err); ok {
 		return &Error{Message: failure.Message, IsUsage: failure.IsUsage}

@@ -31,6 +31,7 @@ type Report struct {
 	Deleted   int              `json:"deleted"`
 	Failed    int              `json:"failed"`
 	Failures  []Failure        `json:"failures,omitempty"`
+	Warnings  []string         `json:"warnings,omitempty"`
 }
 
 // Failure is a record that was rejected.
@@ -42,6 +43,14 @@ type Failure struct {
 }
 
 func (im *importer) notef(format string, args ...any) { im.Observer.Note(fmt.Sprintf(format, args...)) }
+
+func (im *importer) warnf(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if len(im.report.Warnings) < maxShownItems {
+		im.report.Warnings = append(im.report.Warnings, shown(text))
+	}
+	im.Observer.Warn(text)
+}
 
 // setMapping reports how the file is read.
 func (im *importer) setMapping(m *records.Mapping) error {

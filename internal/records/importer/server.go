@@ -127,6 +127,7 @@ func newAPI(c *connect.Client) API {
 		Docs:    granaryv1connect.NewDocumentServiceClient(c),
 		KBs:     granaryv1connect.NewKnowledgeBaseServiceClient(c),
 		Tenants: granaryv1connect.NewTenantServiceClient(c),
+		Access:  granaryv1connect.NewAccessServiceClient(c),
 		Retry: func(ctx context.Context, call func(context.Context) error) error {
 			return client.Retrier{}.Do(ctx, func() error { return call(ctx) })
 		},

@@ -2,7 +2,7 @@ package importer
 
 import (
 	"context"
-	"strings"
+	"slices"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/records"
@@ -16,20 +16,18 @@ import (
 
 // storedTypes says which metadata keys the table's documents mostly have as text.
 type storedTypes struct {
-	textLead map[string]int  // the number of texts minus that of other values
-	hasSign  map[string]bool // some value is a text such as 15%
+	textLead map[string]int // the number of texts minus that of other values
 	noted    map[string]bool
 }
 
 func newStoredTypes() *storedTypes {
-	return &storedTypes{textLead: make(map[string]int), hasSign: make(map[string]bool), noted: make(map[string]bool)}
+	return &storedTypes{textLead: make(map[string]int), noted: make(map[string]bool)}
 }
 
 func (t *storedTypes) observe(documents []*v1.Document) {
 	for _, d := range documents {
 		texts, types := typedmeta.ToStored(d.GetMetadata(), d.GetTypedMetadata())
-		for key, text := range texts {
-			t.hasSign[key] = t.hasSign[key] || strings.HasSuffix(text, "%")
+		for key := range texts {
 			if types[key] <= kb.ValueText {
 				t.textLead[key]++
 			} else {
@@ -68,24 +66,14 @@ func (im *importer) keepTexts(e records.Entry) {
 	}
 }
 
-// keepNumbers gives a record its percentages as numbers, where the table has numbers so far.
-func (im *importer) keepNumbers(e records.Entry) {
-	for key, text := range e.Percents {
-		number, err := typedmeta.ParseNumber(text)
-		if err != nil || im.types.textLead[key] >= 0 || im.types.hasSign[key] {
-			continue
-		}
+// continueTable makes the import keep the types and scales of a table whose records it replaces.
+func (im *importer) continueTable(t *storedTable) {
+	im.types.observe(t.documents)
 
-		if e.Record.TypedMetadata == nil {
-			e.Record.TypedMetadata = make(map[string]*v1.MetadataValue)
-		}
-		e.Record.TypedMetadata[key] = number
-		if !im.types.noted[key] {
-			im.types.noted[key] = true
-			im.report.Fields.Types[key] = "number"
-			im.notef("the field %.64q stays a number for filters, as in earlier imports", key)
-		}
-	}
+	// A file can overlap with dozens of tables, and the first documents of each would fill the memory.
+	kept := *t
+	kept.documents = slices.Clone(t.documents[:min(len(t.documents), scaleSampleSize)])
+	im.earlier = append(im.earlier, &kept)
 }
 
 // observeTableOf learns the types of the table that has a document, and reports whether there is one.
@@ -99,6 +87,6 @@ func (im *importer) observeTableOf(ctx context.Context, id string) (found bool, 
 	if err != nil {
 		return false, err
 	}
-	im.types.observe(table.documents)
+	im.continueTable(table)
 	return true, nil
 }

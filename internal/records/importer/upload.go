@@ -71,6 +71,9 @@ func (u *upload) Note(text string) {
 	}
 }
 
+// Warn implements [Observer]. The report has the warnings.
+func (u *upload) Warn(string) {}
+
 // Failed implements [Observer]. The report has the failures.
 func (u *upload) Failed(Failure) {}
 
@@ -101,6 +104,7 @@ func (u *upload) responseOf(r *Report) *v1.ImportRecordsResponse {
 		},
 		MetadataTypes:  maps.Clone(m.Types),
 		Notes:          u.notes,
+		Warnings:       r.Warnings,
 		RecordCount:    int32(u.count),
 		CreatedCount:   int32(r.Created),
 		UpdatedCount:   int32(r.Updated),

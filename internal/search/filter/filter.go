@@ -39,6 +39,8 @@ import (
 // time with a time or a date, whatever its offset, a boolean with true or false; with
 // anything else it is neither equal nor in any order. A date is a whole day in UTC.
 //
+// 15% compares with a percentage on any scale, see percent.go.
+//
 // A list matches if any of its items does, so = tests whether it contains a value. ANY is another
 // name for IN, and ALL ["a", "b"] requires each value. On a list, : without * matches whole items,
 // and in a record also their words. RANGE [25, 50] needs one item from 25 up to, and without, 50.

@@ -44,7 +44,7 @@ func (c *itemCondition) Locate(p Position) int {
 }
 
 // rangeNode returns the condition of RANGE. Two comparisons with AND could be met by different items of a list.
-func (e effect) rangeNode(key, from, to string) Node {
+func (e effect) rangeNode(key string, from, to lexeme) Node {
 	low, high := e.comparison(key, opGreaterEqual, from), e.comparison(key, opLess, to)
 	within := &itemCondition{
 		field: Field{KindMetadata, key},
@@ -63,8 +63,8 @@ func (e effect) rangeNode(key, from, to string) Node {
 }
 
 // anySpelling returns the condition of IS.
-func (e effect) anySpelling(f Field, value string) Node {
-	folded := FoldValue(value)
+func (e effect) anySpelling(f Field, value lexeme) Node {
+	folded := FoldValue(value.text)
 	spellings := &itemCondition{
 		field: f,
 		match: func(value string, _ kb.ValueType, _ bool) bool { return FoldValue(value) == folded },

@@ -74,6 +74,11 @@ func (l *lexer) next() (lexeme, error) {
 	if l.pos == tok.at {
 		return tok, &Error{ReasonSyntax, tok.at, "unexpected character"}
 	}
+	if value && strings.HasPrefix(l.text[l.pos:], "%") {
+		if _, isNumber := PlainNumber(l.text[tok.at : l.pos+1]); isNumber {
+			l.pos++
+		}
+	}
 	tok.kind, tok.text = tokWord, l.text[tok.at:l.pos]
 	return tok, nil
 }

@@ -21,7 +21,8 @@ type metadataComparison struct {
 	number   kb.Number
 	plain    string // the text of number
 	isNumber bool
-	from, to string // range of a time or a date, see sortableTime
+	percent  *percentage // nil for any other value
+	from, to string      // range of a time or a date, see sortableTime
 }
 
 func newMetadataComparison(key string, op operator, value string) *metadataComparison {
@@ -92,7 +93,13 @@ func (m *metadataComparison) MatchValue(value string, typ kb.ValueType, inList b
 	case m.op == opHas:
 		return m.like.match(value)
 	}
-	switch typ {
+	if m.percent.decides(typ) {
+		if _, isPlain := kb.NumberOf(value); isPlain {
+			return m.percent.match(m.op, value, typ)
+		}
+	}
+
+	switch typ.Unmarked() {
 	case kb.ValueNumber:
 		x, ok := kb.NumberOf(value)
 		return ok && m.isNumber && m.op.holds(x.Compare(m.number))

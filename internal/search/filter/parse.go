@@ -70,6 +70,8 @@ type parser struct {
 	paged bool
 	keys  []string
 
+	numberKeys []string // see [DependsOnScale]
+
 	effect effect // of a comparison at this place
 }
 
@@ -193,9 +195,10 @@ func (p *parser) bounds(key string, op lexeme) (Node, error) {
 		return nil, &Error{ReasonBadOperator, op.at, "RANGE applies only to metadata.KEY"}
 	}
 
-	var bounds []string
+	var bounds []lexeme
 	err := p.eachItem(func() error {
-		bounds = append(bounds, p.tok.text)
+		bounds = append(bounds, p.tok)
+		p.noteOperand(key)
 		return cmp.Or(p.expectValue(), p.advance())
 	})
 	if err != nil {
@@ -293,6 +296,7 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 	}
 	if f == KindMetadata {
 		p.keys = append(p.keys, key)
+		p.noteOperand(key)
 	}
 
 	o, negated := operatorOf(op.text)
@@ -305,13 +309,13 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 	switch {
 	case op.text == "IS" && f == KindMetadata:
 		n = effect.withOtherReadings(
-			effect.anySpelling(Field{f, key}, value),
+			effect.anySpelling(Field{f, key}, p.tok),
 			newMetadataComparison(key, opEqual, value),
 		)
 	case op.text == "IS" && f < KindVersion:
-		n = effect.anySpelling(Field{f, key}, value)
+		n = effect.anySpelling(Field{f, key}, p.tok)
 	case f == KindMetadata:
-		m := effect.comparison(key, o, value)
+		m := effect.comparison(key, o, p.tok)
 		n = effect.withOtherReadings(effect.withVersionOrder(effect.metadataNode(m), m), m)
 	case f < KindVersion:
 		n = effect.textNode(&textComparison{field: f, op: o, value: value, like: newPattern(value)})

@@ -33,9 +33,10 @@ func (e effect) textNode(t *textComparison) Node {
 }
 
 // comparison returns a comparison of metadata.
-func (e effect) comparison(key string, op operator, value string) *metadataComparison {
-	m := newMetadataComparison(key, op, value)
-	m.readsUnits = e != admits
+func (e effect) comparison(key string, op operator, operand lexeme) *metadataComparison {
+	m := newMetadataComparison(key, op, operand.text)
+	m.percent = e.percentageOf(operand)
+	m.readsUnits = e != admits || m.hasNoEarlierRules()
 	return m
 }
 
@@ -64,8 +65,16 @@ func (e effect) metadataNode(m *metadataComparison) Node {
 
 // underEarlierRules returns the comparison as releases up to 0.5.0 made it.
 func (m *metadataComparison) underEarlierRules() *metadataComparison {
+	if m.hasNoEarlierRules() {
+		return m
+	}
+
 	earlier := *m
 	earlier.plainOnly, earlier.readsUnits = true, false
 	earlier.number, earlier.isNumber = kb.NumberOf(m.value)
 	return &earlier
+}
+
+func (m *metadataComparison) hasNoEarlierRules() bool {
+	return m.percent != nil && m.percent.isUnquoted
 }

@@ -115,6 +115,8 @@ func (m *metadataComparison) Locate(p Position) int {
 		return 0
 	case p.typ == kb.ValueTime:
 		return locate(p.text, m.from, m.to)
+	case p.form == formPlain && m.percent.decides(p.typ):
+		return m.percent.locate(p)
 	case p.form == formQuantity && m.isNumber && m.op != opEqual:
 		return 0
 	case p.form > formAmount:

@@ -28,7 +28,7 @@ func (e effect) withVersionOrder(n Node, bounds ...*metadataComparison) Node {
 	includesNumbers := dotted.NamesVersion(name) // front matter stores "version: 1.11" as a number
 	match := func(value string, typ kb.ValueType, inList bool) bool {
 		var version dotted.Version
-		if typ != kb.ValueNumber || includesNumbers {
+		if !typ.IsNumber() || includesNumbers {
 			version = dotted.Parse(value)
 		}
 		if version == nil {

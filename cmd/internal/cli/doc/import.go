@@ -163,7 +163,7 @@ func importAPI(s *cmdutil.Session) importer.API {
 			return call(ctx)
 		})
 	}
-	return importer.API{Docs: s.Docs, KBs: s.KBs, Tenants: s.Tenants, Retry: retry, Sleep: s.Sleep}
+	return importer.API{Docs: s.Docs, KBs: s.KBs, Tenants: s.Tenants, Access: s.Access, Retry: retry, Sleep: s.Sleep}
 }
 
 // convert reads the file under a progress bar.

@@ -24,6 +24,9 @@ func (im *fileImport) notef(format string, args ...any) {
 // Note implements [importer.Observer].
 func (im *fileImport) Note(text string) { im.notef("note: %s", text) }
 
+// Warn implements [importer.Observer].
+func (im *fileImport) Warn(text string) { im.notef("warning: %s", text) }
+
 // Failed implements [importer.Observer].
 func (im *fileImport) Failed(f importer.Failure) {
 	im.notef("%s, line %d: %s", im.name, f.Line, strings.TrimPrefix(f.Reason+": "+f.Message, ": "))

@@ -42,8 +42,11 @@ The flags replace its earlier declaration. What they leave open is guessed.`,
 	flags.Int32Var(&d.HeaderRow, "header", 0, "`row` where the header begins, from 1")
 	flags.Int32Var(&d.HeaderRowCount, "header-rows", 0, "`number` of rows of the header, if it has several")
 	flags.BoolVar(&d.NoHeader, "no-header", false, "the first row is data")
-	types := flags.StringArray("type", nil,
-		"`column=type`: text, number, number:point, number:comma, date, date:dmy, date:mdy or date:ymd (repeatable)")
+	types := flags.StringArray(
+		"type",
+		nil,
+		"`column=type`: text, number, number:point, number:comma, fraction, date, date:dmy, date:mdy or date:ymd (repeatable)",
+	)
 	flags.StringArrayVar(&d.Totals, "total", nil,
 		"`text` of a cell in the total rows, or column=text; * at either end is any text (repeatable)")
 	flags.Int32Var(&d.FooterRowCount, "footer-rows", 0, "`number` of rows at the end that are totals")

@@ -355,7 +355,12 @@ type MetadataValue struct {
 	// The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
 	// number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
 	// number for integers from 2^53 on, which a double cannot tell apart.
-	Decimal       string `protobuf:"bytes,5,opt,name=decimal,proto3" json:"decimal,omitempty"`
+	Decimal string `protobuf:"bytes,5,opt,name=decimal,proto3" json:"decimal,omitempty"`
+	// Set if the number is a percentage: "fraction" if 15% is 0.15, and "number" if it is 15. Filters
+	// need it to compare the number with 15%. An update that leaves it out keeps it. Not in lists.
+	PercentScale string `protobuf:"bytes,6,opt,name=percent_scale,json=percentScale,proto3" json:"percent_scale,omitempty"`
+	// The number repeats that of the record before, because a workbook has merged their cells.
+	Merged        bool `protobuf:"varint,7,opt,name=merged,proto3" json:"merged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +452,20 @@ func (x *MetadataValue) GetDecimal() string {
 		return x.Decimal
 	}
 	return ""
+}
+
+func (x *MetadataValue) GetPercentScale() string {
+	if x != nil {
+		return x.PercentScale
+	}
+	return ""
+}
+
+func (x *MetadataValue) GetMerged() bool {
+	if x != nil {
+		return x.Merged
+	}
+	return false
 }
 
 type isMetadataValue_Value interface {
@@ -1803,7 +1822,9 @@ type Record struct {
 	// 16 KiB, not counting the fields that are metadata or are not searched.
 	Vector []float32 `protobuf:"fixed32,9,rep,packed,name=vector,proto3" json:"vector,omitempty"`
 	// Chunks that you made yourself, instead of text.
-	Chunks        *ChunkList `protobuf:"bytes,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	Chunks *ChunkList `protobuf:"bytes,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	// The metadata keys whose numbers get MetadataValue.merged, also if they come from fields.
+	MergedKeys    []string `protobuf:"bytes,14,rep,name=merged_keys,json=mergedKeys,proto3" json:"merged_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1925,6 +1946,13 @@ func (x *Record) GetVector() []float32 {
 func (x *Record) GetChunks() *ChunkList {
 	if x != nil {
 		return x.Chunks
+	}
+	return nil
+}
+
+func (x *Record) GetMergedKeys() []string {
+	if x != nil {
+		return x.MergedKeys
 	}
 	return nil
 }
@@ -2092,7 +2120,10 @@ type BatchUpsertDocumentsRequest struct {
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// A batch id of your choice, such as the name of the table. ListDocuments finds the records by it.
-	Batch         string `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
+	Batch string `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
+	// How an import has read the records' file. It is stored with the batch, if the caller may see all
+	// documents of that.
+	Reading       *TableReading `protobuf:"bytes,5,opt,name=reading,proto3" json:"reading,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2153,6 +2184,13 @@ func (x *BatchUpsertDocumentsRequest) GetBatch() string {
 		return x.Batch
 	}
 	return ""
+}
+
+func (x *BatchUpsertDocumentsRequest) GetReading() *TableReading {
+	if x != nil {
+		return x.Reading
+	}
+	return nil
 }
 
 type BatchUpsertDocumentsResponse struct {
@@ -3435,6 +3473,9 @@ type ListDocumentsResponse struct {
 	// Set if the filter selects documents of this page that it may not be meant to. Show it before
 	// deleting them.
 	FilterWarning string `protobuf:"bytes,5,opt,name=filter_warning,json=filterWarning,proto3" json:"filter_warning,omitempty"`
+	// How the request's batch was last imported, if that is known and the caller may see all its
+	// documents.
+	Reading       *TableReading `protobuf:"bytes,6,opt,name=reading,proto3" json:"reading,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3509,6 +3550,13 @@ func (x *ListDocumentsResponse) GetFilterWarning() string {
 		return x.FilterWarning
 	}
 	return ""
+}
+
+func (x *ListDocumentsResponse) GetReading() *TableReading {
+	if x != nil {
+		return x.Reading
+	}
+	return nil
 }
 
 type UpdateDocumentRequest struct {
@@ -4926,14 +4974,16 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\"\xfa\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\"\xd2\x02\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
 	"\aboolean\x18\x03 \x01(\bH\x00R\aboolean\x120\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x12.\n" +
 	"\x04list\x18x \x01(\v2\x18.granary.v1.MetadataListH\x00R\x04list\x12\x18\n" +
-	"\adecimal\x18\x05 \x01(\tR\adecimalB\x0e\n" +
+	"\adecimal\x18\x05 \x01(\tR\adecimal\x12>\n" +
+	"\rpercent_scale\x18\x06 \x01(\tB\x19\xbaH\x16r\x14R\x00R\bfractionR\x06numberR\fpercentScale\x12\x16\n" +
+	"\x06merged\x18\a \x01(\bR\x06mergedB\x0e\n" +
 	"\x05value\x12\x05\xbaH\x02\b\x01\"A\n" +
 	"\fMetadataList\x121\n" +
 	"\x06values\x18\x01 \x03(\v2\x19.granary.v1.MetadataValueR\x06values\"\xb0\x01\n" +
@@ -5079,7 +5129,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\fstate_counts\x18\x02 \x03(\v29.granary.v1.BatchCreateDocumentsResponse.StateCountsEntryR\vstateCounts\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8d\a\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xae\a\n" +
 	"\x06Record\x12W\n" +
 	"\vdocument_id\x18\x01 \x01(\tB6\xbaH3r1\x10\x01\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\n" +
 	"documentId\x12+\n" +
@@ -5099,7 +5149,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06access\x18\b \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12!\n" +
 	"\x06vector\x18\t \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x12-\n" +
 	"\x06chunks\x18\n" +
-	" \x01(\v2\x15.granary.v1.ChunkListR\x06chunks\x1a;\n" +
+	" \x01(\v2\x15.granary.v1.ChunkListR\x06chunks\x12\x1f\n" +
+	"\vmerged_keys\x18\x0e \x03(\tR\n" +
+	"mergedKeys\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
@@ -5117,14 +5169,15 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.RecordOutcomeR\aoutcome\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12%\n" +
-	"\x0eprevious_batch\x18\x04 \x01(\tR\rpreviousBatch\"\xaa\x02\n" +
+	"\x0eprevious_batch\x18\x04 \x01(\tR\rpreviousBatch\"\xde\x02\n" +
 	"\x1bBatchUpsertDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12>\n" +
 	"\arecords\x18\x02 \x03(\v2\x12.granary.v1.RecordB\x10\xbaH\r\x92\x01\n" +
 	"\b\x01\x10\xe8\a\"\x03\xd8\x01\x03R\arecords\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12L\n" +
-	"\x05batch\x18\x04 \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\"w\n" +
+	"\x05batch\x18\x04 \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\x122\n" +
+	"\areading\x18\x05 \x01(\v2\x18.granary.v1.TableReadingR\areading\"w\n" +
 	"\x1cBatchUpsertDocumentsResponse\x122\n" +
 	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
 	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\"\xc6\x03\n" +
@@ -5229,14 +5282,15 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05count\x18\x0e \x01(\bR\x05count\x12#\n" +
 	"\rwith_warnings\x18\x0f \x01(\bR\fwithWarnings\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
-	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\x88\x03\n" +
+	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\xbc\x03\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12U\n" +
 	"\fstate_counts\x18\x04 \x03(\v22.granary.v1.ListDocumentsResponse.StateCountsEntryR\vstateCounts\x129\n" +
 	"\funknown_keys\x18< \x03(\v2\x16.granary.v1.UnknownKeyR\vunknownKeys\x12%\n" +
-	"\x0efilter_warning\x18\x05 \x01(\tR\rfilterWarning\x1a>\n" +
+	"\x0efilter_warning\x18\x05 \x01(\tR\rfilterWarning\x122\n" +
+	"\areading\x18\x06 \x01(\v2\x18.granary.v1.TableReadingR\areading\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x02\n" +
@@ -5520,24 +5574,25 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*structpb.Struct)(nil),               // 76: google.protobuf.Struct
 	(*AccessRule)(nil),                    // 77: granary.v1.AccessRule
 	(*durationpb.Duration)(nil),           // 78: google.protobuf.Duration
-	(ListOrder)(0),                        // 79: granary.v1.ListOrder
-	(*UnknownKey)(nil),                    // 80: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),         // 81: google.protobuf.FieldMask
-	(*AccessRuleEdit)(nil),                // 82: granary.v1.AccessRuleEdit
-	(*Link)(nil),                          // 83: granary.v1.Link
-	(*Figure)(nil),                        // 84: granary.v1.Figure
-	(*TimeRange)(nil),                     // 85: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),          // 86: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),          // 87: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),               // 88: granary.v1.GetImageRequest
-	(*DeclareTableRequest)(nil),           // 89: granary.v1.DeclareTableRequest
-	(*ListTableDeclarationsRequest)(nil),  // 90: granary.v1.ListTableDeclarationsRequest
-	(*ImportRecordsResponse)(nil),         // 91: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                 // 92: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),         // 93: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),              // 94: granary.v1.GetImageResponse
-	(*DeclareTableResponse)(nil),          // 95: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsResponse)(nil), // 96: granary.v1.ListTableDeclarationsResponse
+	(*TableReading)(nil),                  // 79: granary.v1.TableReading
+	(ListOrder)(0),                        // 80: granary.v1.ListOrder
+	(*UnknownKey)(nil),                    // 81: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),         // 82: google.protobuf.FieldMask
+	(*AccessRuleEdit)(nil),                // 83: granary.v1.AccessRuleEdit
+	(*Link)(nil),                          // 84: granary.v1.Link
+	(*Figure)(nil),                        // 85: granary.v1.Figure
+	(*TimeRange)(nil),                     // 86: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 87: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 88: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 89: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 90: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 91: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 92: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 93: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 94: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 95: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 96: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 97: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5582,102 +5637,104 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	11,  // 39: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
 	2,   // 40: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
 	17,  // 41: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
-	19,  // 42: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	69,  // 43: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
-	22,  // 44: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
-	19,  // 45: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	70,  // 46: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	9,   // 47: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	8,   // 48: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	30,  // 49: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
-	9,   // 50: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
-	32,  // 51: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
-	8,   // 52: granary.v1.UploadResult.document:type_name -> granary.v1.Document
-	33,  // 53: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
-	71,  // 54: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
-	34,  // 55: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
-	8,   // 56: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 57: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	79,  // 58: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	8,   // 59: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	72,  // 60: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	80,  // 61: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	8,   // 62: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	81,  // 63: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	82,  // 64: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
-	8,   // 65: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 66: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	46,  // 67: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	3,   // 68: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	73,  // 69: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	8,   // 70: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	75,  // 71: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	8,   // 72: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	83,  // 73: granary.v1.Chunk.links:type_name -> granary.v1.Link
-	84,  // 74: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	85,  // 75: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	53,  // 76: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,   // 77: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,   // 78: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,   // 79: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 80: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 81: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 82: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 83: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 84: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10,  // 85: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14,  // 86: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20,  // 87: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23,  // 88: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27,  // 89: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	86,  // 90: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	29,  // 91: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	35,  // 92: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	37,  // 93: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	39,  // 94: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	41,  // 95: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	43,  // 96: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	44,  // 97: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	47,  // 98: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	49,  // 99: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25,  // 100: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	51,  // 101: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	54,  // 102: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	56,  // 103: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	87,  // 104: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	88,  // 105: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	58,  // 106: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	89,  // 107: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
-	90,  // 108: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
-	13,  // 109: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16,  // 110: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 111: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24,  // 112: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28,  // 113: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	91,  // 114: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	31,  // 115: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	36,  // 116: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	38,  // 117: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	40,  // 118: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	42,  // 119: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	92,  // 120: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	45,  // 121: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	48,  // 122: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	50,  // 123: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26,  // 124: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	52,  // 125: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	55,  // 126: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	57,  // 127: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	93,  // 128: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	94,  // 129: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	59,  // 130: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	95,  // 131: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
-	96,  // 132: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
-	109, // [109:133] is the sub-list for method output_type
-	85,  // [85:109] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	79,  // 42: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
+	19,  // 43: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	69,  // 44: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	22,  // 45: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
+	19,  // 46: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	70,  // 47: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	9,   // 48: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	8,   // 49: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	30,  // 50: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
+	9,   // 51: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
+	32,  // 52: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
+	8,   // 53: granary.v1.UploadResult.document:type_name -> granary.v1.Document
+	33,  // 54: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
+	71,  // 55: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
+	34,  // 56: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
+	8,   // 57: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 58: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	80,  // 59: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	8,   // 60: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	72,  // 61: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	81,  // 62: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	79,  // 63: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
+	8,   // 64: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	82,  // 65: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	83,  // 66: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	8,   // 67: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 68: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	46,  // 69: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	3,   // 70: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	73,  // 71: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	8,   // 72: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	75,  // 73: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	8,   // 74: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	84,  // 75: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	85,  // 76: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	86,  // 77: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	53,  // 78: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,   // 79: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,   // 80: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,   // 81: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 82: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 83: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 84: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 85: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 86: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10,  // 87: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14,  // 88: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	20,  // 89: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	23,  // 90: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27,  // 91: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	87,  // 92: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	29,  // 93: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	35,  // 94: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	37,  // 95: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	39,  // 96: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	41,  // 97: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	43,  // 98: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	44,  // 99: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	47,  // 100: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	49,  // 101: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	25,  // 102: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	51,  // 103: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	54,  // 104: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	56,  // 105: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	88,  // 106: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	89,  // 107: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	58,  // 108: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	90,  // 109: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	91,  // 110: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	13,  // 111: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16,  // 112: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 113: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24,  // 114: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28,  // 115: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	92,  // 116: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	31,  // 117: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	36,  // 118: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	38,  // 119: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	40,  // 120: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	42,  // 121: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	93,  // 122: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	45,  // 123: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	48,  // 124: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	50,  // 125: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26,  // 126: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	52,  // 127: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	55,  // 128: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	57,  // 129: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	94,  // 130: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	95,  // 131: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	59,  // 132: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	96,  // 133: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	97,  // 134: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	111, // [111:135] is the sub-list for method output_type
+	87,  // [87:111] is the sub-list for method input_type
+	87,  // [87:87] is the sub-list for extension type_name
+	87,  // [87:87] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }

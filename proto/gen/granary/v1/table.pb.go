@@ -668,7 +668,8 @@ type TableDeclaration struct {
 	// The first row is data, and the columns are named column_1, column_2 and so on.
 	NoHeader bool `protobuf:"varint,4,opt,name=no_header,json=noHeader,proto3" json:"no_header,omitempty"`
 	// Types by the names of columns: text, number or date. number:point and number:comma also name the
-	// decimal separator, and date:dmy, date:mdy and date:ymd the order.
+	// decimal separator, and date:dmy, date:mdy and date:ymd the order. fraction is a number for which
+	// 15% is 0.15.
 	ColumnTypes map[string]string `protobuf:"bytes,5,rep,name=column_types,json=columnTypes,proto3" json:"column_types,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
 	// end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
@@ -786,6 +787,70 @@ func (x *TableDeclaration) GetSheet() string {
 	return ""
 }
 
+// The choices that an import has made for a table. Later imports repeat them instead of guessing.
+type TableReading struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A checksum of the header, or of the field names of JSON, and of the id prefix.
+	Header string `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The fields that identify a record. None: its content does.
+	IdFields []string `protobuf:"bytes,2,rep,name=id_fields,json=idFields,proto3" json:"id_fields,omitempty"`
+	// How each metadata key with percentages has 15%: "fraction" for 0.15, "number" for 15, or "text".
+	PercentScales map[string]string `protobuf:"bytes,3,rep,name=percent_scales,json=percentScales,proto3" json:"percent_scales,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableReading) Reset() {
+	*x = TableReading{}
+	mi := &file_granary_v1_table_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableReading) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableReading) ProtoMessage() {}
+
+func (x *TableReading) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableReading.ProtoReflect.Descriptor instead.
+func (*TableReading) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *TableReading) GetHeader() string {
+	if x != nil {
+		return x.Header
+	}
+	return ""
+}
+
+func (x *TableReading) GetIdFields() []string {
+	if x != nil {
+		return x.IdFields
+	}
+	return nil
+}
+
+func (x *TableReading) GetPercentScales() map[string]string {
+	if x != nil {
+		return x.PercentScales
+	}
+	return nil
+}
+
 type DeclareTableRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
@@ -800,7 +865,7 @@ type DeclareTableRequest struct {
 
 func (x *DeclareTableRequest) Reset() {
 	*x = DeclareTableRequest{}
-	mi := &file_granary_v1_table_proto_msgTypes[9]
+	mi := &file_granary_v1_table_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +877,7 @@ func (x *DeclareTableRequest) String() string {
 func (*DeclareTableRequest) ProtoMessage() {}
 
 func (x *DeclareTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_table_proto_msgTypes[9]
+	mi := &file_granary_v1_table_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +890,7 @@ func (x *DeclareTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareTableRequest.ProtoReflect.Descriptor instead.
 func (*DeclareTableRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_table_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeclareTableRequest) GetKnowledgeBase() string {
@@ -860,7 +925,7 @@ type DeclareTableResponse struct {
 
 func (x *DeclareTableResponse) Reset() {
 	*x = DeclareTableResponse{}
-	mi := &file_granary_v1_table_proto_msgTypes[10]
+	mi := &file_granary_v1_table_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +937,7 @@ func (x *DeclareTableResponse) String() string {
 func (*DeclareTableResponse) ProtoMessage() {}
 
 func (x *DeclareTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_table_proto_msgTypes[10]
+	mi := &file_granary_v1_table_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +950,7 @@ func (x *DeclareTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareTableResponse.ProtoReflect.Descriptor instead.
 func (*DeclareTableResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_table_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeclareTableResponse) GetDeclaration() *TableDeclaration {
@@ -914,7 +979,7 @@ type ListTableDeclarationsRequest struct {
 
 func (x *ListTableDeclarationsRequest) Reset() {
 	*x = ListTableDeclarationsRequest{}
-	mi := &file_granary_v1_table_proto_msgTypes[11]
+	mi := &file_granary_v1_table_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +991,7 @@ func (x *ListTableDeclarationsRequest) String() string {
 func (*ListTableDeclarationsRequest) ProtoMessage() {}
 
 func (x *ListTableDeclarationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_table_proto_msgTypes[11]
+	mi := &file_granary_v1_table_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1004,7 @@ func (x *ListTableDeclarationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableDeclarationsRequest.ProtoReflect.Descriptor instead.
 func (*ListTableDeclarationsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_table_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTableDeclarationsRequest) GetKnowledgeBase() string {
@@ -966,7 +1031,7 @@ type ListTableDeclarationsResponse struct {
 
 func (x *ListTableDeclarationsResponse) Reset() {
 	*x = ListTableDeclarationsResponse{}
-	mi := &file_granary_v1_table_proto_msgTypes[12]
+	mi := &file_granary_v1_table_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1043,7 @@ func (x *ListTableDeclarationsResponse) String() string {
 func (*ListTableDeclarationsResponse) ProtoMessage() {}
 
 func (x *ListTableDeclarationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_table_proto_msgTypes[12]
+	mi := &file_granary_v1_table_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1056,7 @@ func (x *ListTableDeclarationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableDeclarationsResponse.ProtoReflect.Descriptor instead.
 func (*ListTableDeclarationsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_table_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListTableDeclarationsResponse) GetDeclarations() []*TableDeclaration {
@@ -1076,6 +1141,13 @@ const file_granary_v1_table_proto_rawDesc = "" +
 	" \x01(\tB\b\xbaH\x05r\x03\x18\xb0\tR\x05sheet\x1a>\n" +
 	"\x10ColumnTypesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x02\n" +
+	"\fTableReading\x12!\n" +
+	"\x06header\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18\x10R\x06header\x12+\n" +
+	"\tid_fields\x18\x02 \x03(\tB\x0e\xbaH\v\x92\x01\b\x10@\"\x04r\x02\x18@R\bidFields\x12~\n" +
+	"\x0epercent_scales\x18\x03 \x03(\v2+.granary.v1.TableReading.PercentScalesEntryB*\xbaH'\x9a\x01$\x10@\"\x04r\x02\x18@*\x1ar\x18R\bfractionR\x06numberR\x04textR\rpercentScales\x1a@\n" +
+	"\x12PercentScalesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x01\n" +
 	"\x13DeclareTableRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12F\n" +
@@ -1103,7 +1175,7 @@ func file_granary_v1_table_proto_rawDescGZIP() []byte {
 	return file_granary_v1_table_proto_rawDescData
 }
 
-var file_granary_v1_table_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_granary_v1_table_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_granary_v1_table_proto_goTypes = []any{
 	(*ListTablesRequest)(nil),             // 0: granary.v1.ListTablesRequest
 	(*ListTablesResponse)(nil),            // 1: granary.v1.ListTablesResponse
@@ -1114,33 +1186,36 @@ var file_granary_v1_table_proto_goTypes = []any{
 	(*QueryTablesRequest)(nil),            // 6: granary.v1.QueryTablesRequest
 	(*QueryTablesResponse)(nil),           // 7: granary.v1.QueryTablesResponse
 	(*TableDeclaration)(nil),              // 8: granary.v1.TableDeclaration
-	(*DeclareTableRequest)(nil),           // 9: granary.v1.DeclareTableRequest
-	(*DeclareTableResponse)(nil),          // 10: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsRequest)(nil),  // 11: granary.v1.ListTableDeclarationsRequest
-	(*ListTableDeclarationsResponse)(nil), // 12: granary.v1.ListTableDeclarationsResponse
-	nil,                                   // 13: granary.v1.TableDeclaration.ColumnTypesEntry
-	(*EndUser)(nil),                       // 14: granary.v1.EndUser
-	(*CountedDocument)(nil),               // 15: granary.v1.CountedDocument
+	(*TableReading)(nil),                  // 9: granary.v1.TableReading
+	(*DeclareTableRequest)(nil),           // 10: granary.v1.DeclareTableRequest
+	(*DeclareTableResponse)(nil),          // 11: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsRequest)(nil),  // 12: granary.v1.ListTableDeclarationsRequest
+	(*ListTableDeclarationsResponse)(nil), // 13: granary.v1.ListTableDeclarationsResponse
+	nil,                                   // 14: granary.v1.TableDeclaration.ColumnTypesEntry
+	nil,                                   // 15: granary.v1.TableReading.PercentScalesEntry
+	(*EndUser)(nil),                       // 16: granary.v1.EndUser
+	(*CountedDocument)(nil),               // 17: granary.v1.CountedDocument
 }
 var file_granary_v1_table_proto_depIdxs = []int32{
-	14, // 0: granary.v1.ListTablesRequest.as_user:type_name -> granary.v1.EndUser
+	16, // 0: granary.v1.ListTablesRequest.as_user:type_name -> granary.v1.EndUser
 	2,  // 1: granary.v1.ListTablesResponse.tables:type_name -> granary.v1.Table
 	3,  // 2: granary.v1.Table.columns:type_name -> granary.v1.TableColumn
 	5,  // 3: granary.v1.Table.sample_rows:type_name -> granary.v1.TableRow
 	4,  // 4: granary.v1.TableColumn.values:type_name -> granary.v1.TableValue
-	14, // 5: granary.v1.QueryTablesRequest.as_user:type_name -> granary.v1.EndUser
+	16, // 5: granary.v1.QueryTablesRequest.as_user:type_name -> granary.v1.EndUser
 	5,  // 6: granary.v1.QueryTablesResponse.rows:type_name -> granary.v1.TableRow
 	2,  // 7: granary.v1.QueryTablesResponse.tables:type_name -> granary.v1.Table
-	15, // 8: granary.v1.QueryTablesResponse.documents:type_name -> granary.v1.CountedDocument
-	13, // 9: granary.v1.TableDeclaration.column_types:type_name -> granary.v1.TableDeclaration.ColumnTypesEntry
-	8,  // 10: granary.v1.DeclareTableRequest.declaration:type_name -> granary.v1.TableDeclaration
-	8,  // 11: granary.v1.DeclareTableResponse.declaration:type_name -> granary.v1.TableDeclaration
-	8,  // 12: granary.v1.ListTableDeclarationsResponse.declarations:type_name -> granary.v1.TableDeclaration
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 8: granary.v1.QueryTablesResponse.documents:type_name -> granary.v1.CountedDocument
+	14, // 9: granary.v1.TableDeclaration.column_types:type_name -> granary.v1.TableDeclaration.ColumnTypesEntry
+	15, // 10: granary.v1.TableReading.percent_scales:type_name -> granary.v1.TableReading.PercentScalesEntry
+	8,  // 11: granary.v1.DeclareTableRequest.declaration:type_name -> granary.v1.TableDeclaration
+	8,  // 12: granary.v1.DeclareTableResponse.declaration:type_name -> granary.v1.TableDeclaration
+	8,  // 13: granary.v1.ListTableDeclarationsResponse.declarations:type_name -> granary.v1.TableDeclaration
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_table_proto_init() }
@@ -1156,7 +1231,7 @@ func file_granary_v1_table_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_table_proto_rawDesc), len(file_granary_v1_table_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -13,7 +13,7 @@ from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
-from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse, TableDeclaration, DeclareTableRequest, DeclareTableResponse, ListTableDeclarationsRequest, ListTableDeclarationsResponse
+from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse, TableDeclaration, TableReading, DeclareTableRequest, DeclareTableResponse, ListTableDeclarationsRequest, ListTableDeclarationsResponse
 from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, BatchUploadDocumentsRequest, DocumentUpload, BatchUploadDocumentsResponse, UploadResult, UploadError, UploadViolation, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, SharedTurn, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
@@ -179,6 +179,7 @@ __all__ = [
     "QueryTablesRequest",
     "QueryTablesResponse",
     "TableDeclaration",
+    "TableReading",
     "DeclareTableRequest",
     "DeclareTableResponse",
     "ListTableDeclarationsRequest",

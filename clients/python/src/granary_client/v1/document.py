@@ -11,6 +11,7 @@ from .browse import UnknownKey
 from .config import ChunkingConfig
 from .media import Figure, Link, TimeRange
 from .order import ListOrder
+from .table import TableReading
 
 
 class DocumentState(Enum):
@@ -103,6 +104,11 @@ class MetadataValue(Message):
     # number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
     # number for integers from 2^53 on, which a double cannot tell apart.
     decimal: str = ""
+    # Set if the number is a percentage: "fraction" if 15% is 0.15, and "number" if it is 15. Filters
+    # need it to compare the number with 15%. An update that leaves it out keeps it. Not in lists.
+    percent_scale: str = ""
+    # The number repeats that of the record before, because a workbook has merged their cells.
+    merged: bool = False
 
 
 class MetadataList(Message):
@@ -372,6 +378,8 @@ class Record(Message):
     vector: list[float] = []
     # Chunks that you made yourself, instead of text.
     chunks: ChunkList | None = None
+    # The metadata keys whose numbers get MetadataValue.merged, also if they come from fields.
+    merged_keys: list[str] = []
 
 
 class FieldRoles(Message):
@@ -413,6 +421,9 @@ class BatchUpsertDocumentsRequest(Message):
     request_id: str = ""
     # A batch id of your choice, such as the name of the table. ListDocuments finds the records by it.
     batch: str = ""
+    # How an import has read the records' file. It is stored with the batch, if the caller may see all
+    # documents of that.
+    reading: TableReading | None = None
 
 
 class BatchUpsertDocumentsResponse(Message):
@@ -645,6 +656,9 @@ class ListDocumentsResponse(Message):
     # Set if the filter selects documents of this page that it may not be meant to. Show it before
     # deleting them.
     filter_warning: str = ""
+    # How the request's batch was last imported, if that is known and the caller may see all its
+    # documents.
+    reading: TableReading | None = None
 
 
 class UpdateDocumentRequest(Message):

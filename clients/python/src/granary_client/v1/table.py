@@ -135,7 +135,8 @@ class TableDeclaration(Message):
     # The first row is data, and the columns are named column_1, column_2 and so on.
     no_header: bool = False
     # Types by the names of columns: text, number or date. number:point and number:comma also name the
-    # decimal separator, and date:dmy, date:mdy and date:ymd the order.
+    # decimal separator, and date:dmy, date:mdy and date:ymd the order. fraction is a number for which
+    # 15% is 0.15.
     column_types: dict[str, str] = {}
     # The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
     # end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
@@ -149,6 +150,17 @@ class TableDeclaration(Message):
     document_id: str = ""
     # The sheet, if that file has several. Output only.
     sheet: str = ""
+
+
+class TableReading(Message):
+    """The choices that an import has made for a table. Later imports repeat them instead of guessing."""
+
+    # A checksum of the header, or of the field names of JSON, and of the id prefix.
+    header: str = ""
+    # The fields that identify a record. None: its content does.
+    id_fields: list[str] = []
+    # How each metadata key with percentages has 15%: "fraction" for 0.15, "number" for 15, or "text".
+    percent_scales: dict[str, str] = {}
 
 
 class DeclareTableRequest(Message):

@@ -1469,7 +1469,9 @@ type UpsertDocuments struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Documents []*AddDocument         `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
 	// Identifies the client's request, if that has an idempotency key.
-	RequestHash   string `protobuf:"bytes,2,opt,name=request_hash,json=requestHash,proto3" json:"request_hash,omitempty"`
+	RequestHash string `protobuf:"bytes,2,opt,name=request_hash,json=requestHash,proto3" json:"request_hash,omitempty"`
+	// Of the documents' batch.
+	Reading       *v1.TableReading `protobuf:"bytes,3,opt,name=reading,proto3" json:"reading,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1516,6 +1518,13 @@ func (x *UpsertDocuments) GetRequestHash() string {
 		return x.RequestHash
 	}
 	return ""
+}
+
+func (x *UpsertDocuments) GetReading() *v1.TableReading {
+	if x != nil {
+		return x.Reading
+	}
+	return nil
 }
 
 type RecordResults struct {
@@ -13498,10 +13507,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bsite_run\x18\f \x01(\x03R\asiteRun\"`\n" +
 	"\fAddDocuments\x12:\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x1c.granary.node.v1.AddDocumentR\tdocuments\x12\x14\n" +
-	"\x05batch\x18\x02 \x01(\tR\x05batch\"p\n" +
+	"\x05batch\x18\x02 \x01(\tR\x05batch\"\xa4\x01\n" +
 	"\x0fUpsertDocuments\x12:\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x1c.granary.node.v1.AddDocumentR\tdocuments\x12!\n" +
-	"\frequest_hash\x18\x02 \x01(\tR\vrequestHash\"\xb4\x01\n" +
+	"\frequest_hash\x18\x02 \x01(\tR\vrequestHash\x122\n" +
+	"\areading\x18\x03 \x01(\v2\x18.granary.v1.TableReadingR\areading\"\xb4\x01\n" +
 	"\rRecordResults\x122\n" +
 	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
 	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\x12'\n" +
@@ -14581,252 +14591,253 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.TokenScope)(nil),                       // 131: granary.v1.TokenScope
 	(*timestamppb.Timestamp)(nil),               // 132: google.protobuf.Timestamp
 	(*v1.DocumentSpec)(nil),                     // 133: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 134: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 135: granary.v1.Document
-	(*v1.Event)(nil),                            // 136: granary.v1.Event
-	(*v1.Progress)(nil),                         // 137: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 138: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 139: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 140: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 141: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 142: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 143: granary.v1.TestRun
-	(*ReplicaControl)(nil),                      // 144: granary.node.v1.ReplicaControl
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 145: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 146: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 147: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 148: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 149: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 150: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 151: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 152: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 153: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 154: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 155: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 156: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 157: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 158: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 159: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 160: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 161: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 162: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 163: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 164: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 165: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 166: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 167: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 168: granary.v1.ExplainAccessRequest
-	(*ReadIndex)(nil),                           // 169: granary.node.v1.ReadIndex
-	(*RescoringVectors)(nil),                    // 170: granary.node.v1.RescoringVectors
-	(*v1.UpdateDocumentRequest)(nil),            // 171: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 172: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 173: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 174: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 175: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 176: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 177: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 178: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 179: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 180: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 181: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 182: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 183: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 184: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 185: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 186: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 187: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 188: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 189: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 190: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 191: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 192: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 193: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 194: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 195: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 196: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 197: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 198: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 199: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 200: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 201: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 202: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 203: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 204: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 205: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 206: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 207: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 208: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 209: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 210: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 211: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 212: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 213: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 214: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 215: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 216: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 217: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 218: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 219: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 220: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 221: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 222: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 223: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 224: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 225: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 226: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 227: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 228: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 229: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 230: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 231: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 232: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 233: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 234: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 235: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 236: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 237: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 238: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 239: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 240: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 241: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 242: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 243: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 244: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 245: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 246: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 247: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 248: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 249: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 250: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 251: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 252: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 253: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 254: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 255: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 256: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 257: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 258: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 259: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 260: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 261: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 262: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 263: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 264: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 265: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 266: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 267: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 268: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 269: granary.node.v1.ReadIndexResult
-	(*v1.Config)(nil),                           // 270: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 271: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 272: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 273: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 274: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 275: granary.v1.Webhook
-	(*Identity)(nil),                            // 276: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 277: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 278: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 279: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 280: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 281: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 282: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 283: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 284: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 285: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 286: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 287: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 288: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 289: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 290: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 291: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 292: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 293: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 294: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 295: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 296: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 297: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 298: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 299: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 300: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 301: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 302: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 303: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 304: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 305: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 306: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 307: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 308: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 309: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 310: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 311: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 312: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 313: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 314: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 315: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 316: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 317: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 318: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 319: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 320: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 321: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 322: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 323: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 324: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 325: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 326: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 327: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 328: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 329: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 330: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 331: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 332: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 333: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 334: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 335: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 336: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 337: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 338: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 339: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 340: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 341: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 342: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 343: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 344: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 345: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 346: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 347: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 348: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 349: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 350: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 351: granary.v1.File
-	(*v1.Tenant)(nil),                           // 352: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 353: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 354: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 355: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 356: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 357: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 358: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 359: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 360: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 361: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 362: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 363: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 364: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 365: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 366: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 367: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 368: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 369: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 370: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 371: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 372: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 373: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 374: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 375: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 376: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 377: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 378: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 379: granary.v1.Llm
+	(*v1.TableReading)(nil),                     // 134: granary.v1.TableReading
+	(*v1.RecordResult)(nil),                     // 135: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 136: granary.v1.Document
+	(*v1.Event)(nil),                            // 137: granary.v1.Event
+	(*v1.Progress)(nil),                         // 138: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 139: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 140: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 141: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 142: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 143: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 144: granary.v1.TestRun
+	(*ReplicaControl)(nil),                      // 145: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 146: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 147: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 148: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 149: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 150: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 151: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 152: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 153: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 154: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 155: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 156: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 157: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 158: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 159: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 160: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 161: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 162: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 163: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 164: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 165: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 166: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 167: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 168: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 169: granary.v1.ExplainAccessRequest
+	(*ReadIndex)(nil),                           // 170: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 171: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 172: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 173: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 174: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 175: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 176: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 177: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 178: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 179: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 180: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 181: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 182: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 183: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 184: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 185: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 186: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 187: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 188: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 189: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 190: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 191: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 192: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 193: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 194: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 195: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 196: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 197: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 198: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 199: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 200: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 201: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 202: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 203: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 204: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 205: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 206: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 207: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 208: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 209: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 210: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 211: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 212: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 213: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 214: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 215: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 216: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 217: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 218: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 219: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 220: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 221: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 222: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 223: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 224: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 225: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 226: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 227: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 228: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 229: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 230: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 231: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 232: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 233: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 234: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 235: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 236: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 237: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 238: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 239: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 240: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 241: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 242: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 243: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 244: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 245: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 246: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 247: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 248: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 249: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 250: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 251: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 252: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 253: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 254: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 255: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 256: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 257: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 258: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 259: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 260: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 261: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 262: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 263: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 264: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 265: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 266: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 267: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 268: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 269: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 270: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 271: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 272: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 273: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 274: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 275: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 276: granary.v1.Webhook
+	(*Identity)(nil),                            // 277: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 278: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 279: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 280: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 281: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 282: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 283: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 284: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 285: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 286: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 287: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 288: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 289: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 290: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 291: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 292: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 293: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 294: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 295: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 296: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 297: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 298: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 299: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 300: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 301: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 302: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 303: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 304: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 305: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 306: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 307: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 308: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 309: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 310: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 311: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 312: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 313: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 314: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 315: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 316: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 317: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 318: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 319: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 320: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 321: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 322: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 323: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 324: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 325: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 326: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 327: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 328: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 329: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 330: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 331: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 332: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 333: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 334: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 335: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 336: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 337: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 338: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 339: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 340: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 341: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 342: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 343: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 344: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 345: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 346: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 347: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 348: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 349: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 350: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 351: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 352: granary.v1.File
+	(*v1.Tenant)(nil),                           // 353: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 354: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 355: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 356: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 357: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 358: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 359: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 360: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 361: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 362: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 363: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 364: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 365: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 366: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 367: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 368: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 369: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 370: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 371: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 372: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 373: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 374: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 375: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 376: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 377: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 378: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 379: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 380: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -14845,433 +14856,434 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	16,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	17,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	17,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	134, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
-	17,  // 17: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
-	23,  // 18: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
-	27,  // 19: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
-	14,  // 20: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
-	17,  // 21: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	135, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	133, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	16,  // 24: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	130, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	132, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	136, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	137, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	122, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	138, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	35,  // 31: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	133, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	16,  // 33: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	135, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	139, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	140, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	141, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	142, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	143, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 40: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	111, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	112, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	144, // 43: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
-	139, // 44: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	145, // 45: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	146, // 46: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	147, // 47: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	17,  // 48: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	148, // 49: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	149, // 50: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	150, // 51: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	151, // 52: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	152, // 53: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	153, // 54: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	154, // 55: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	155, // 56: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	156, // 57: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	157, // 58: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	158, // 59: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	159, // 60: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	160, // 61: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	44,  // 62: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	45,  // 63: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	161, // 64: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	162, // 65: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	162, // 66: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	163, // 67: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	164, // 68: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	165, // 69: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	166, // 70: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	167, // 71: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	168, // 72: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	12,  // 73: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	9,   // 74: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
-	10,  // 75: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	29,  // 76: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	32,  // 77: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	52,  // 78: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	169, // 79: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
-	170, // 80: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	33,  // 81: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	36,  // 82: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	96,  // 83: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	97,  // 84: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	100, // 85: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	37,  // 86: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	31,  // 87: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	171, // 88: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	172, // 89: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	173, // 90: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	174, // 91: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	175, // 92: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	176, // 93: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	177, // 94: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	178, // 95: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	179, // 96: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	180, // 97: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	181, // 98: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	25,  // 99: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	182, // 100: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	183, // 101: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	184, // 102: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	185, // 103: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	186, // 104: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	187, // 105: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	188, // 106: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	189, // 107: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	190, // 108: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	26,  // 109: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	191, // 110: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	192, // 111: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	193, // 112: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	194, // 113: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	195, // 114: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	38,  // 115: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	196, // 116: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	197, // 117: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	198, // 118: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	199, // 119: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	200, // 120: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	39,  // 121: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	201, // 122: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	202, // 123: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	203, // 124: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	40,  // 125: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	204, // 126: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	41,  // 127: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	205, // 128: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	206, // 129: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	47,  // 130: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	49,  // 131: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	109, // 132: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	207, // 133: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	208, // 134: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	209, // 135: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 136: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	210, // 137: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	211, // 138: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	212, // 139: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	213, // 140: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	214, // 141: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 142: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 143: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 144: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	215, // 145: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	216, // 146: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 147: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	217, // 148: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	218, // 149: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	219, // 150: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	220, // 151: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 152: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	116, // 153: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	117, // 154: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	221, // 155: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
-	14,  // 156: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	138, // 157: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 158: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	135, // 159: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	222, // 160: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	223, // 161: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	224, // 162: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	46,  // 163: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	225, // 164: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	226, // 165: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	227, // 166: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	228, // 167: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	229, // 168: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	230, // 169: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	231, // 170: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	232, // 171: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	233, // 172: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	234, // 173: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	235, // 174: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	236, // 175: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	237, // 176: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 177: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 178: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	42,  // 179: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	238, // 180: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	239, // 181: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	240, // 182: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	241, // 183: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	242, // 184: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	243, // 185: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	244, // 186: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	245, // 187: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	246, // 188: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	247, // 189: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	248, // 190: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	249, // 191: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	250, // 192: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	251, // 193: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	140, // 194: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	252, // 195: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	253, // 196: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	254, // 197: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	255, // 198: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	79,  // 199: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	256, // 200: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	143, // 201: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	257, // 202: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 203: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	102, // 204: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	98,  // 205: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	48,  // 206: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	50,  // 207: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	258, // 208: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	259, // 209: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	260, // 210: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	261, // 211: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	262, // 212: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	263, // 213: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	264, // 214: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 215: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 216: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	265, // 217: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	266, // 218: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	267, // 219: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	268, // 220: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	269, // 221: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	170, // 222: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	270, // 223: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	271, // 224: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	272, // 225: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	53,  // 226: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	273, // 227: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	274, // 228: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	275, // 229: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	276, // 230: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	272, // 231: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 232: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	132, // 233: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 234: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 235: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	277, // 236: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	278, // 237: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	132, // 238: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	279, // 239: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	130, // 240: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	280, // 241: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 242: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 243: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	281, // 244: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	132, // 245: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	132, // 246: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	130, // 247: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 248: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 249: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	282, // 250: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	132, // 251: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	283, // 252: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	284, // 253: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	285, // 254: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	286, // 255: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	287, // 256: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 257: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	132, // 258: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	132, // 259: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	130, // 260: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	130, // 261: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 262: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	288, // 263: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	289, // 264: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 265: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 266: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 267: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 268: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	290, // 269: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 270: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 271: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 272: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 273: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	291, // 274: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	292, // 275: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	293, // 276: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 277: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	294, // 278: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	295, // 279: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 280: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	296, // 281: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	297, // 282: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	298, // 283: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 284: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	299, // 285: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	300, // 286: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 287: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	301, // 288: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	302, // 289: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	303, // 290: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 291: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	304, // 292: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 293: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 294: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 295: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 296: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 297: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 298: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	305, // 299: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	306, // 300: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	307, // 301: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 302: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 303: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	308, // 304: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	309, // 305: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	310, // 306: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	311, // 307: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	312, // 308: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	313, // 309: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	314, // 310: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	315, // 311: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	316, // 312: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	317, // 313: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	284, // 314: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	318, // 315: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	319, // 316: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	320, // 317: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	321, // 318: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	322, // 319: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	323, // 320: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 321: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	324, // 322: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 323: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	325, // 324: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 325: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 326: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	326, // 327: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 328: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 329: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 330: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 331: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	110, // 332: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	109, // 333: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	327, // 334: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	328, // 335: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	329, // 336: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 337: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	330, // 338: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	331, // 339: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	332, // 340: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	276, // 341: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	333, // 342: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	334, // 343: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	335, // 344: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	336, // 345: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	337, // 346: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	338, // 347: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	339, // 348: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	340, // 349: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	341, // 350: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 351: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 352: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 353: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	342, // 354: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 355: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	343, // 356: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	344, // 357: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	345, // 358: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	346, // 359: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 360: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	347, // 361: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	348, // 362: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	349, // 363: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 364: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	350, // 365: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 366: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	351, // 367: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	270, // 368: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	316, // 369: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	295, // 370: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 371: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	132, // 372: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	140, // 373: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 374: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 375: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	132, // 376: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	130, // 377: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 378: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	352, // 379: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 380: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	353, // 381: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 382: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 383: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	354, // 384: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	355, // 385: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	356, // 386: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	357, // 387: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	358, // 388: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	359, // 389: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 390: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	360, // 391: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 392: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	361, // 393: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 394: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	307, // 395: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	362, // 396: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	316, // 397: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	363, // 398: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	364, // 399: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	365, // 400: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	366, // 401: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 402: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	367, // 403: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	368, // 404: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 405: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	278, // 406: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	369, // 407: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	370, // 408: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	371, // 409: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	372, // 410: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	373, // 411: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	91,  // 412: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 413: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	374, // 414: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	341, // 415: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 416: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 417: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	375, // 418: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	376, // 419: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	377, // 420: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	378, // 421: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	379, // 422: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 423: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	114, // 424: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	113, // 425: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	123, // 426: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	124, // 427: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	125, // 428: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	114, // 429: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	126, // 430: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	111, // 431: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	127, // 432: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	128, // 433: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	132, // 434: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	129, // 435: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	135, // 436: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	115, // 437: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	438, // [438:438] is the sub-list for method output_type
-	438, // [438:438] is the sub-list for method input_type
-	438, // [438:438] is the sub-list for extension type_name
-	438, // [438:438] is the sub-list for extension extendee
-	0,   // [0:438] is the sub-list for field type_name
+	134, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
+	135, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	17,  // 18: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
+	23,  // 19: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
+	27,  // 20: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
+	14,  // 21: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
+	17,  // 22: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	136, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	133, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	16,  // 25: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	130, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	132, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	137, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	138, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	122, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	139, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	35,  // 32: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	133, // 33: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	16,  // 34: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	136, // 35: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	140, // 36: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	141, // 37: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	142, // 38: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	143, // 39: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	144, // 40: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 41: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	111, // 42: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	112, // 43: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	145, // 44: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	140, // 45: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	146, // 46: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	147, // 47: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	148, // 48: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	17,  // 49: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	149, // 50: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	150, // 51: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	151, // 52: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	152, // 53: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	153, // 54: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	154, // 55: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	155, // 56: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	156, // 57: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	157, // 58: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	158, // 59: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	159, // 60: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	160, // 61: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	161, // 62: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	44,  // 63: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	45,  // 64: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	162, // 65: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	163, // 66: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	163, // 67: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	164, // 68: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	165, // 69: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	166, // 70: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	167, // 71: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	168, // 72: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	169, // 73: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	12,  // 74: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	9,   // 75: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
+	10,  // 76: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
+	29,  // 77: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	32,  // 78: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	52,  // 79: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	170, // 80: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	171, // 81: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	33,  // 82: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	36,  // 83: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	96,  // 84: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	97,  // 85: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	100, // 86: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	37,  // 87: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	31,  // 88: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	172, // 89: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	173, // 90: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	174, // 91: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	175, // 92: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	176, // 93: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	177, // 94: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	178, // 95: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	179, // 96: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	180, // 97: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	181, // 98: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	182, // 99: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	25,  // 100: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	183, // 101: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	184, // 102: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	185, // 103: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	186, // 104: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	187, // 105: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	188, // 106: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	189, // 107: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	190, // 108: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	191, // 109: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	26,  // 110: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	192, // 111: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	193, // 112: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	194, // 113: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	195, // 114: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	196, // 115: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	38,  // 116: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	197, // 117: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	198, // 118: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	199, // 119: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	200, // 120: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	201, // 121: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	39,  // 122: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	202, // 123: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	203, // 124: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	204, // 125: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	40,  // 126: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	205, // 127: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	41,  // 128: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	206, // 129: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	207, // 130: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	47,  // 131: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	49,  // 132: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	109, // 133: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	208, // 134: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	209, // 135: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	210, // 136: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	28,  // 137: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	211, // 138: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	212, // 139: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	213, // 140: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	214, // 141: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	215, // 142: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	18,  // 143: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	19,  // 144: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	21,  // 145: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	216, // 146: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	217, // 147: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	24,  // 148: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	218, // 149: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	219, // 150: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	220, // 151: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	221, // 152: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 153: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	116, // 154: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	117, // 155: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	222, // 156: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	14,  // 157: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	139, // 158: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 159: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	136, // 160: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	223, // 161: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	224, // 162: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	225, // 163: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	46,  // 164: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	226, // 165: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	227, // 166: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	228, // 167: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	229, // 168: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	230, // 169: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	231, // 170: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	232, // 171: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	233, // 172: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	234, // 173: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	235, // 174: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	236, // 175: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	237, // 176: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	238, // 177: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	13,  // 178: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	30,  // 179: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	42,  // 180: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	239, // 181: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	240, // 182: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	241, // 183: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	242, // 184: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	243, // 185: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	244, // 186: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	245, // 187: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	246, // 188: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	247, // 189: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	248, // 190: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	249, // 191: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	250, // 192: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	251, // 193: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	252, // 194: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	141, // 195: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	253, // 196: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	254, // 197: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	255, // 198: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	256, // 199: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	79,  // 200: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	257, // 201: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	144, // 202: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	258, // 203: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	34,  // 204: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	102, // 205: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	98,  // 206: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	48,  // 207: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	50,  // 208: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	259, // 209: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	260, // 210: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	261, // 211: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	262, // 212: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	263, // 213: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	264, // 214: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	265, // 215: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	20,  // 216: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	22,  // 217: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	266, // 218: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	267, // 219: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	268, // 220: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	269, // 221: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	270, // 222: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	171, // 223: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	271, // 224: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	272, // 225: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	273, // 226: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	53,  // 227: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	274, // 228: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	275, // 229: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	276, // 230: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	277, // 231: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	273, // 232: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 233: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	132, // 234: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 235: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 236: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	278, // 237: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	279, // 238: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	132, // 239: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	280, // 240: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	130, // 241: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	281, // 242: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 243: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 244: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	282, // 245: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	132, // 246: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	132, // 247: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	130, // 248: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 249: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 250: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	283, // 251: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	132, // 252: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	284, // 253: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	285, // 254: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	286, // 255: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	287, // 256: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	288, // 257: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 258: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	132, // 259: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	132, // 260: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	130, // 261: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	130, // 262: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 263: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	289, // 264: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	290, // 265: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 266: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 267: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 268: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 269: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	291, // 270: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 271: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 272: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 273: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 274: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	292, // 275: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	293, // 276: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	294, // 277: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 278: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	295, // 279: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	296, // 280: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 281: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	297, // 282: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	298, // 283: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	299, // 284: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 285: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	300, // 286: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	301, // 287: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 288: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	302, // 289: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	303, // 290: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	304, // 291: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 292: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	305, // 293: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 294: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 295: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 296: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 297: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 298: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 299: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	306, // 300: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	307, // 301: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	308, // 302: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 303: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 304: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	309, // 305: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	310, // 306: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	311, // 307: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	312, // 308: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	313, // 309: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	314, // 310: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	315, // 311: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	316, // 312: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	317, // 313: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	318, // 314: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	285, // 315: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	319, // 316: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	320, // 317: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	321, // 318: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	322, // 319: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	323, // 320: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	324, // 321: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 322: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	325, // 323: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 324: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	326, // 325: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 326: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 327: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	327, // 328: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 329: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 330: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 331: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 332: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	110, // 333: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	109, // 334: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	328, // 335: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	329, // 336: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	330, // 337: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 338: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	331, // 339: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	332, // 340: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	333, // 341: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	277, // 342: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	334, // 343: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	335, // 344: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	336, // 345: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	337, // 346: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	338, // 347: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	339, // 348: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	340, // 349: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	341, // 350: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	342, // 351: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 352: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 353: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 354: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	343, // 355: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 356: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	344, // 357: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	345, // 358: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	346, // 359: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	347, // 360: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 361: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	348, // 362: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	349, // 363: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	350, // 364: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 365: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	351, // 366: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 367: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	352, // 368: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	271, // 369: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	317, // 370: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	296, // 371: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 372: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	132, // 373: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	141, // 374: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 375: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 376: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	132, // 377: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	130, // 378: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 379: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	353, // 380: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 381: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	354, // 382: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 383: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 384: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	355, // 385: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	356, // 386: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	357, // 387: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	358, // 388: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	359, // 389: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	360, // 390: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 391: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	361, // 392: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 393: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	362, // 394: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 395: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	308, // 396: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	363, // 397: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	317, // 398: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	364, // 399: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	365, // 400: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	366, // 401: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	367, // 402: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 403: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	368, // 404: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	369, // 405: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 406: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	279, // 407: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	370, // 408: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	371, // 409: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	372, // 410: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	373, // 411: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	374, // 412: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	91,  // 413: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 414: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	375, // 415: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	342, // 416: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 417: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 418: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	376, // 419: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	377, // 420: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	378, // 421: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	379, // 422: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	380, // 423: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 424: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	114, // 425: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	113, // 426: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	123, // 427: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	124, // 428: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	125, // 429: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	114, // 430: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	126, // 431: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	111, // 432: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	127, // 433: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	128, // 434: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	132, // 435: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	129, // 436: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	136, // 437: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	115, // 438: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	439, // [439:439] is the sub-list for method output_type
+	439, // [439:439] is the sub-list for method input_type
+	439, // [439:439] is the sub-list for extension type_name
+	439, // [439:439] is the sub-list for extension extendee
+	0,   // [0:439] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }

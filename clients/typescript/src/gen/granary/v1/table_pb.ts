@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/table.proto.
  */
 export const file_granary_v1_table: GenFile = /*@__PURE__*/
-  fileDesc("ChZncmFuYXJ5L3YxL3RhYmxlLnByb3RvEgpncmFuYXJ5LnYxInAKEUxpc3RUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg0KBXRhYmxlGAIgASgJEg4KBmZpbHRlchgDIAEoCRIkCgdhc191c2VyGAQgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIoYBChJMaXN0VGFibGVzUmVzcG9uc2USIQoGdGFibGVzGAEgAygLMhEuZ3JhbmFyeS52MS5UYWJsZRIUCgxvdGhlcl90YWJsZXMYAiADKAkSFgoOdW5saXN0ZWRfY291bnQYAyABKAUSDQoFbm90ZXMYBCADKAkSEAoId2FybmluZ3MYBSADKAkifQoFVGFibGUSDAoEbmFtZRgBIAEoCRIRCglyb3dfY291bnQYAiABKAMSKAoHY29sdW1ucxgDIAMoCzIXLmdyYW5hcnkudjEuVGFibGVDb2x1bW4SKQoLc2FtcGxlX3Jvd3MYBCADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93IrMBCgtUYWJsZUNvbHVtbhIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDAoEdW5pdBgDIAEoCRITCgtlbXB0eV9jb3VudBgEIAEoAxIWCg5kaXN0aW5jdF9jb3VudBgFIAEoAxImCgZ2YWx1ZXMYBiADKAsyFi5ncmFuYXJ5LnYxLlRhYmxlVmFsdWUSCwoDbWluGAcgASgJEgsKA21heBgIIAEoCRILCgNzdW0YCSABKAkiKgoKVGFibGVWYWx1ZRINCgV2YWx1ZRgBIAEoCRINCgVjb3VudBgCIAEoAyIZCghUYWJsZVJvdxINCgVjZWxscxgBIAMoCSKBAQoSUXVlcnlUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA3NxbBgCIAEoCRIOCgZmaWx0ZXIYAyABKAkSJAoHYXNfdXNlchgEIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlchIQCghtYXhfcm93cxgFIAEoBSLpAQoTUXVlcnlUYWJsZXNSZXNwb25zZRIPCgdjb2x1bW5zGAEgAygJEiIKBHJvd3MYAiADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93EhEKCXJvd19jb3VudBgDIAEoAxIhCgZ0YWJsZXMYBCADKAsyES5ncmFuYXJ5LnYxLlRhYmxlEg0KBW5vdGVzGAUgAygJEi4KCWRvY3VtZW50cxgGIAMoCzIbLmdyYW5hcnkudjEuQ291bnRlZERvY3VtZW50EhYKDmRvY3VtZW50X2NvdW50GAcgASgDEhAKCHdhcm5pbmdzGAggAygJIrwCChBUYWJsZURlY2xhcmF0aW9uEg0KBXRhYmxlGAEgASgJEhIKCmhlYWRlcl9yb3cYAiABKAUSGAoQaGVhZGVyX3Jvd19jb3VudBgDIAEoBRIRCglub19oZWFkZXIYBCABKAgSQwoMY29sdW1uX3R5cGVzGAUgAygLMi0uZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uLkNvbHVtblR5cGVzRW50cnkSDgoGdG90YWxzGAYgAygJEhgKEGZvb3Rlcl9yb3dfY291bnQYByABKAUSEQoJbm9fdG90YWxzGAggASgIEhMKC2RvY3VtZW50X2lkGAkgASgJEg0KBXNoZWV0GAogASgJGjIKEENvbHVtblR5cGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ0ChNEZWNsYXJlVGFibGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEjEKC2RlY2xhcmF0aW9uGAIgASgLMhwuZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiWAoURGVjbGFyZVRhYmxlUmVzcG9uc2USMQoLZGVjbGFyYXRpb24YASABKAsyHC5ncmFuYXJ5LnYxLlRhYmxlRGVjbGFyYXRpb24SDQoFbm90ZXMYAiADKAkiRQocTGlzdFRhYmxlRGVjbGFyYXRpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRINCgV0YWJsZRgCIAEoCSJTCh1MaXN0VGFibGVEZWNsYXJhdGlvbnNSZXNwb25zZRIyCgxkZWNsYXJhdGlvbnMYASADKAsyHC5ncmFuYXJ5LnYxLlRhYmxlRGVjbGFyYXRpb25CNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_browse]);
+  fileDesc("ChZncmFuYXJ5L3YxL3RhYmxlLnByb3RvEgpncmFuYXJ5LnYxInAKEUxpc3RUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg0KBXRhYmxlGAIgASgJEg4KBmZpbHRlchgDIAEoCRIkCgdhc191c2VyGAQgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIoYBChJMaXN0VGFibGVzUmVzcG9uc2USIQoGdGFibGVzGAEgAygLMhEuZ3JhbmFyeS52MS5UYWJsZRIUCgxvdGhlcl90YWJsZXMYAiADKAkSFgoOdW5saXN0ZWRfY291bnQYAyABKAUSDQoFbm90ZXMYBCADKAkSEAoId2FybmluZ3MYBSADKAkifQoFVGFibGUSDAoEbmFtZRgBIAEoCRIRCglyb3dfY291bnQYAiABKAMSKAoHY29sdW1ucxgDIAMoCzIXLmdyYW5hcnkudjEuVGFibGVDb2x1bW4SKQoLc2FtcGxlX3Jvd3MYBCADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93IrMBCgtUYWJsZUNvbHVtbhIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDAoEdW5pdBgDIAEoCRITCgtlbXB0eV9jb3VudBgEIAEoAxIWCg5kaXN0aW5jdF9jb3VudBgFIAEoAxImCgZ2YWx1ZXMYBiADKAsyFi5ncmFuYXJ5LnYxLlRhYmxlVmFsdWUSCwoDbWluGAcgASgJEgsKA21heBgIIAEoCRILCgNzdW0YCSABKAkiKgoKVGFibGVWYWx1ZRINCgV2YWx1ZRgBIAEoCRINCgVjb3VudBgCIAEoAyIZCghUYWJsZVJvdxINCgVjZWxscxgBIAMoCSKBAQoSUXVlcnlUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA3NxbBgCIAEoCRIOCgZmaWx0ZXIYAyABKAkSJAoHYXNfdXNlchgEIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlchIQCghtYXhfcm93cxgFIAEoBSLpAQoTUXVlcnlUYWJsZXNSZXNwb25zZRIPCgdjb2x1bW5zGAEgAygJEiIKBHJvd3MYAiADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93EhEKCXJvd19jb3VudBgDIAEoAxIhCgZ0YWJsZXMYBCADKAsyES5ncmFuYXJ5LnYxLlRhYmxlEg0KBW5vdGVzGAUgAygJEi4KCWRvY3VtZW50cxgGIAMoCzIbLmdyYW5hcnkudjEuQ291bnRlZERvY3VtZW50EhYKDmRvY3VtZW50X2NvdW50GAcgASgDEhAKCHdhcm5pbmdzGAggAygJIrwCChBUYWJsZURlY2xhcmF0aW9uEg0KBXRhYmxlGAEgASgJEhIKCmhlYWRlcl9yb3cYAiABKAUSGAoQaGVhZGVyX3Jvd19jb3VudBgDIAEoBRIRCglub19oZWFkZXIYBCABKAgSQwoMY29sdW1uX3R5cGVzGAUgAygLMi0uZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uLkNvbHVtblR5cGVzRW50cnkSDgoGdG90YWxzGAYgAygJEhgKEGZvb3Rlcl9yb3dfY291bnQYByABKAUSEQoJbm9fdG90YWxzGAggASgIEhMKC2RvY3VtZW50X2lkGAkgASgJEg0KBXNoZWV0GAogASgJGjIKEENvbHVtblR5cGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKsAQoMVGFibGVSZWFkaW5nEg4KBmhlYWRlchgBIAEoCRIRCglpZF9maWVsZHMYAiADKAkSQwoOcGVyY2VudF9zY2FsZXMYAyADKAsyKy5ncmFuYXJ5LnYxLlRhYmxlUmVhZGluZy5QZXJjZW50U2NhbGVzRW50cnkaNAoSUGVyY2VudFNjYWxlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEidAoTRGVjbGFyZVRhYmxlUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIxCgtkZWNsYXJhdGlvbhgCIAEoCzIcLmdyYW5hcnkudjEuVGFibGVEZWNsYXJhdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIlgKFERlY2xhcmVUYWJsZVJlc3BvbnNlEjEKC2RlY2xhcmF0aW9uGAEgASgLMhwuZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uEg0KBW5vdGVzGAIgAygJIkUKHExpc3RUYWJsZURlY2xhcmF0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFdGFibGUYAiABKAkiUwodTGlzdFRhYmxlRGVjbGFyYXRpb25zUmVzcG9uc2USMgoMZGVjbGFyYXRpb25zGAEgAygLMhwuZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_granary_v1_access_rule, file_granary_v1_browse]);
 
 /**
  * @generated from message granary.v1.ListTablesRequest
@@ -422,7 +422,8 @@ export type TableDeclaration = Message<"granary.v1.TableDeclaration"> & {
 
   /**
    * Types by the names of columns: text, number or date. number:point and number:comma also name the
-   * decimal separator, and date:dmy, date:mdy and date:ymd the order.
+   * decimal separator, and date:dmy, date:mdy and date:ymd the order. fraction is a number for which
+   * 15% is 0.15.
    *
    * @generated from field: map<string, string> column_types = 5;
    */
@@ -474,6 +475,41 @@ export const TableDeclarationSchema: GenMessage<TableDeclaration> = /*@__PURE__*
   messageDesc(file_granary_v1_table, 8);
 
 /**
+ * The choices that an import has made for a table. Later imports repeat them instead of guessing.
+ *
+ * @generated from message granary.v1.TableReading
+ */
+export type TableReading = Message<"granary.v1.TableReading"> & {
+  /**
+   * A checksum of the header, or of the field names of JSON, and of the id prefix.
+   *
+   * @generated from field: string header = 1;
+   */
+  header: string;
+
+  /**
+   * The fields that identify a record. None: its content does.
+   *
+   * @generated from field: repeated string id_fields = 2;
+   */
+  idFields: string[];
+
+  /**
+   * How each metadata key with percentages has 15%: "fraction" for 0.15, "number" for 15, or "text".
+   *
+   * @generated from field: map<string, string> percent_scales = 3;
+   */
+  percentScales: { [key: string]: string };
+};
+
+/**
+ * Describes the message granary.v1.TableReading.
+ * Use `create(TableReadingSchema)` to create a new message.
+ */
+export const TableReadingSchema: GenMessage<TableReading> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 9);
+
+/**
  * @generated from message granary.v1.DeclareTableRequest
  */
 export type DeclareTableRequest = Message<"granary.v1.DeclareTableRequest"> & {
@@ -504,7 +540,7 @@ export type DeclareTableRequest = Message<"granary.v1.DeclareTableRequest"> & {
  * Use `create(DeclareTableRequestSchema)` to create a new message.
  */
 export const DeclareTableRequestSchema: GenMessage<DeclareTableRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_table, 9);
+  messageDesc(file_granary_v1_table, 10);
 
 /**
  * @generated from message granary.v1.DeclareTableResponse
@@ -528,7 +564,7 @@ export type DeclareTableResponse = Message<"granary.v1.DeclareTableResponse"> & 
  * Use `create(DeclareTableResponseSchema)` to create a new message.
  */
 export const DeclareTableResponseSchema: GenMessage<DeclareTableResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_table, 10);
+  messageDesc(file_granary_v1_table, 11);
 
 /**
  * @generated from message granary.v1.ListTableDeclarationsRequest
@@ -554,7 +590,7 @@ export type ListTableDeclarationsRequest = Message<"granary.v1.ListTableDeclarat
  * Use `create(ListTableDeclarationsRequestSchema)` to create a new message.
  */
 export const ListTableDeclarationsRequestSchema: GenMessage<ListTableDeclarationsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_table, 11);
+  messageDesc(file_granary_v1_table, 12);
 
 /**
  * @generated from message granary.v1.ListTableDeclarationsResponse
@@ -573,5 +609,5 @@ export type ListTableDeclarationsResponse = Message<"granary.v1.ListTableDeclara
  * Use `create(ListTableDeclarationsResponseSchema)` to create a new message.
  */
 export const ListTableDeclarationsResponseSchema: GenMessage<ListTableDeclarationsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_table, 12);
+  messageDesc(file_granary_v1_table, 13);
 

@@ -72,6 +72,9 @@ export default function ImportDialog({ kb, file, access, onWhole, onClose }: Pro
               <Text size="xs" className="written">
                 {plan.notes.map((note) => `Note: ${note}.`).join("\n")}
               </Text>
+              <Text size="xs" fw={600} className="written">
+                {plan.warnings.map((warning) => `Warning: ${warning}.`).join("\n")}
+              </Text>
               {!report && <Failures report={plan} />}
             </>
           )}

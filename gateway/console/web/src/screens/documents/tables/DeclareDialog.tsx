@@ -14,6 +14,7 @@ const types = [
   { value: "number", label: "Number" },
   { value: "number:point", label: "Number (1,234.5)" },
   { value: "number:comma", label: "Number (1.234,5)" },
+  { value: "fraction", label: "Fraction (15% is 0.15)" },
   { value: "date", label: "Date" },
   { value: "date:dmy", label: "Date (day first)" },
   { value: "date:mdy", label: "Date (month first)" },
