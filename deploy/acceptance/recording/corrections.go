@@ -120,9 +120,26 @@ func (c *check) apply(correction Correction, at place) {
 
 	old, _ := c.releases[at.release].Find(at.step)
 	right, ok := c.releases[correction.AsIn].Find(at.step)
-	if !ok || !c.close(at, differences(old, right)...) {
+	if !ok || !c.close(at, corrected(old, right, now)...) {
 		c.fail(at, "its correction is stale, because nothing has changed to the result of %q", correction.AsIn)
 	}
+}
+
+// corrected returns the differences that lead from an old result to the right one. An item that comes back may have
+// gained fields since, as any other may.
+func corrected(old, right, now Step) []string {
+	covered := differences(old, right)
+	if len(differences(right, now)) > 0 {
+		return covered
+	}
+
+	for _, difference := range differences(old, now) {
+		path, _, _ := strings.Cut(difference, " gained ")
+		if slices.ContainsFunc(covered, func(d string) bool { return strings.HasPrefix(d, path+" gained ") }) {
+			covered = append(covered, difference)
+		}
+	}
+	return covered
 }
 
 // close reports whether any of the differences was open.
