@@ -6,6 +6,7 @@
 #   long          both, with repetition (internal/testkit/testsize).
 #
 # PACKAGES narrows a tier to some packages of the main module, and TESTFLAGS is passed to go test.
+# SLOWEST lists that many of the slowest packages and tests.
 set -euo pipefail
 unset OPENAI_API_KEY OPENAI_BASE_URL OPENAI_MODEL OLLAMA_HOST OLLAMA_MODEL # a development server would use that LLM
 cd "$(dirname "$0")/.."
@@ -224,6 +225,7 @@ if [ ! -e "$log" ]; then
 fi
 
 cat "$TEST_EVENTS"/* | build/testreport -skips
+[ -z "${SLOWEST:-}" ] || cat "$TEST_EVENTS"/* | build/testreport -slowest "$SLOWEST"
 [ "$tier" != short ] || print_left_out
 if [ -e "$results/failed" ]; then
 	print_failures

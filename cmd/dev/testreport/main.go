@@ -1,5 +1,6 @@
 // Command testreport reads the events of go test -json from standard input. It prints what go test would have
-// printed, or with -skips the tests that were skipped, which go test reports as "ok".
+// printed. With -skips it names the tests that were skipped, which go test reports as "ok", and with -slowest those
+// that took longest.
 package main
 
 import (
@@ -16,12 +17,16 @@ import (
 func main() {
 	verbose := flag.Bool("v", false, "print the output of all tests")
 	skips := flag.Bool("skips", false, "count and name the skipped tests")
+	slowest := flag.Int("slowest", 0, "list this many of the slowest packages and tests")
 	flag.Parse()
 
 	var err error
-	if *skips {
+	switch {
+	case *skips:
 		err = printSkips(os.Stdout, os.Stdin)
-	} else {
+	case *slowest > 0:
+		err = printSlowest(os.Stdout, os.Stdin, *slowest)
+	default:
 		err = printResults(os.Stdout, os.Stdin, *verbose)
 	}
 	if err != nil {
@@ -36,7 +41,10 @@ type event struct {
 	Package string
 	Test    string
 	Output  string
+	Elapsed float64 // seconds
 }
+
+func (e event) relativePackage() string { return strings.TrimPrefix(e.Package, "granary.dev/granary/") }
 
 // isProgress reports whether the event is a line such as "=== RUN".
 func (e event) isProgress() bool { return strings.HasPrefix(e.Output, "=== ") }

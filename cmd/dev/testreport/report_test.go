@@ -62,3 +62,31 @@ test: 3 passed, 1 failed, 3 skipped, counting subtests
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
+
+func TestSlowestAddsUpRunsAndIgnoresCachedResults(t *testing.T) {
+	const run = `{"Action":"start","Package":"a"}
+{"Action":"start","Package":"cached"}
+{"Action":"pass","Package":"cached","Test":"TestOld","Elapsed":90}
+{"Action":"output","Package":"cached","Output":"ok  \tcached\t(cached)\n"}
+{"Action":"pass","Package":"cached"}
+{"Action":"pass","Package":"a","Test":"TestQuick","Elapsed":1}
+{"Action":"fail","Package":"a","Test":"TestFails","Elapsed":2}
+{"Action":"pass","Package":"a","Test":"TestParallel/sub","Elapsed":3}
+{"Action":"pass","Package":"a","Test":"TestParallel","Elapsed":0}
+{"Action":"fail","Package":"a","Elapsed":6}
+`
+	var out strings.Builder
+	if err := printSlowest(&out, strings.NewReader(run+run), 2); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = `test: the slowest packages:
+       12.0 s  a
+test: the slowest tests:
+        6.0 s  a TestParallel
+        4.0 s  a TestFails
+`
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
+	}
+}

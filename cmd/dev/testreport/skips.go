@@ -66,7 +66,7 @@ func readOutcomes(in io.Reader) (map[string]outcome, error) {
 			return nil
 		}
 
-		name := strings.TrimPrefix(e.Package, "granary.dev/granary/") + " " + e.Test
+		name := e.relativePackage() + " " + e.Test
 		o := outcomes[name]
 		switch e.Action {
 		case "pass":
