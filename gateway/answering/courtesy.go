@@ -1,25 +1,26 @@
 package answering
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // maxCourtesyBytes is the length above which a message is taken for a question.
 const maxCourtesyBytes = 100
 
 // wordPattern matches a word in any script.
-var wordPattern = regexp.MustCompile(`[\pL\pN][\pL\pM\pN]*`)
+var wordPattern = lazyregexp.New(`[\pL\pN][\pL\pM\pN]*`)
 
 // thanksIn matches a message that consists of a thanks and of filler words, all in lower case and followed by a space.
-func thanksIn(thanks, filler string) *regexp.Regexp {
+func thanksIn(thanks, filler string) *lazyregexp.Regexp {
 	around := `(?:(?:ok|okay|super|` + thanks + `|` + filler + `) )*`
-	return regexp.MustCompile(`^` + around + `(?:` + thanks + `) ` + around + `$`)
+	return lazyregexp.New(`^` + around + `(?:` + thanks + `) ` + around + `$`)
 }
 
 type courtesy struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	reply   string
 }
 
@@ -45,8 +46,8 @@ var thanks = []courtesy{
 }
 
 // greetingIn matches a message that starts with a greeting, and has only further ones and filler words.
-func greetingIn(greeting, filler string) *regexp.Regexp {
-	return regexp.MustCompile(`^(?:` + greeting + `) (?:(?:` + greeting + `|` + filler + `) )*$`)
+func greetingIn(greeting, filler string) *lazyregexp.Regexp {
+	return lazyregexp.New(`^(?:` + greeting + `) (?:(?:` + greeting + `|` + filler + `) )*$`)
 }
 
 //nolint:misspell // the words are of many languages

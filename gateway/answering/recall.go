@@ -2,13 +2,13 @@ package answering
 
 import (
 	"context"
-	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/lazyregexp"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -29,7 +29,7 @@ const (
 	guessedShare    = 4 // the same, if the citations are unknown
 )
 
-var citationMark = regexp.MustCompile(`\[\d+\]`)
+var citationMark = lazyregexp.New(`\[\d+\]`)
 
 // recall adds the passages of the previous answer. They are read again as the caller, so one that is now hidden,
 // replaced or outside the request's filter is left out.

@@ -3,7 +3,6 @@ package evidence
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -25,12 +25,12 @@ const maxPeriods = 6
 // The rules know English words for days, and dates with the months that file names may have. The LLM's rewrite
 // names the days for everything else.
 var (
-	numericDate  = regexp.MustCompile(`\b\d{4}[-/.年]\d\d?[-/.月]\d\d?[日号]?|\b\d\d?[-/.]\d\d?[-/.]\d{4}\b`)
-	spelledDates = []*regexp.Regexp{
-		regexp.MustCompile(
+	numericDate  = lazyregexp.New(`\b\d{4}[-/.年]\d\d?[-/.月]\d\d?[日号]?|\b\d\d?[-/.]\d\d?[-/.]\d{4}\b`)
+	spelledDates = []*lazyregexp.Regexp{
+		lazyregexp.New(
 			`\b(?P<day>\d\d?)(?:st|nd|rd|th|er|\.)? (?:of |de )?(?P<month>\pL+)(?:[.,]? (?:de )?(?P<year>\d{4})\b)?`,
 		),
-		regexp.MustCompile(`(?P<month>\pL+)\.? (?P<day>\d\d?)(?:st|nd|rd|th)?\b(?:,? ?(?P<year>\d{4})\b)?`),
+		lazyregexp.New(`(?P<month>\pL+)\.? (?P<day>\d\d?)(?:st|nd|rd|th)?\b(?:,? ?(?P<year>\d{4})\b)?`),
 	}
 )
 

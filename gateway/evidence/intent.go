@@ -1,10 +1,11 @@
 package evidence
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Intent is what a question needs besides the best chunks, as the LLM's rewrite names it in any language. Rules
@@ -38,7 +39,7 @@ type needs struct {
 	unknown bool // see [Intent.Unknown]
 }
 
-var asksPage = regexp.MustCompile(`(?:^|\PL)(?:page|slide|p\.) ?([1-9]\d{0,4})\b`)
+var asksPage = lazyregexp.New(`(?:^|\PL)(?:page|slide|p\.) ?([1-9]\d{0,4})\b`)
 
 // needsOf combines the LLM's intent with what the rules recognize.
 func needsOf(question string, in Intent, now time.Time) needs {

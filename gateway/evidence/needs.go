@@ -2,55 +2,55 @@ package evidence
 
 import (
 	"path"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // These patterns recognize the questions that the best chunks cannot answer. They match lower case, and know
 // English and the commonest words of German, French and Spanish. They do not grow: for other languages and
 // wordings, the LLM's rewrite names the [Intent].
 var (
-	asksSummary = regexp.MustCompile(
+	asksSummary = lazyregexp.New(
 		`\b(?:summari[sz]e|sum up|(?:summary|overview|gist|(?:key|main) (?:points|takeaways|findings)) (?:of|from|in)\b|tl;?dr|` +
 			`zusammenfass|fass\w* .* zusammen|résume[rz]? |résumé d|resumen de|resume (?:el|la|este) )`,
 	)
 	// asksDocument marks a title in the question as that of a document, and not as a topic.
-	asksDocument = regexp.MustCompile(
+	asksDocument = lazyregexp.New(
 		`\b(?:according to|what does .* say|(?:the|in) (?:document|file|report)|laut|selon|según)\b`,
 	)
-	thisDocument = regexp.MustCompile(
+	thisDocument = lazyregexp.New(
 		`\b(?:this|that|the) (?:document|file|report|paper|article|page|pdf)\b|(?:summari[sz]e|summary of) (?:it|this|that)\W*$`,
 	)
-	fileName = regexp.MustCompile(`[\pL\pN_)-]+\.[a-z][a-z0-9]{1,4}\b`)
+	fileName = lazyregexp.New(`[\pL\pN_)-]+\.[a-z][a-z0-9]{1,4}\b`)
 
 	// asksNewest has the words that name the series as its group.
-	asksNewest = regexp.MustCompile(
+	asksNewest = lazyregexp.New(
 		`(?:^|\s)(?:last|latest|newest|most recent|(?:letzte|neueste)[mnrs]?|derni(?:er|ère)|últim[oa])((?: [\pL\pN-]+){1,3})`,
 	)
-	noSeries = regexp.MustCompile(
+	noSeries = lazyregexp.New(
 		`^ (?:\d|(?:(?:year|quarter|month|week|day|night|hour|minute|name|step|resort|jahr|monat|woche|tag|for|in|on|at|to|the|a)\b))`,
 	)
 
 	// asksCount has three groups: how it asks, the kind of document, and the words that it must mention.
-	asksCount = regexp.MustCompile(
+	asksCount = lazyregexp.New(
 		`\b(how many|number of|count|list|which|what|wie ?viele|welche|combien de|cuánt[oa]s)(?: all| of| the| our)* (?:\pL+ )??(\pL+)(?: are there| do we have)?(?: that| which)?` +
 			`(?: (?:mention(?:s|ing)?|contain(?:s|ing)?|refer to|(?:are |talk )?about|erwähnen|enthalten|mentionnent|contiennent|mencionan|contienen) ([^?!;]+)|` +
 			`(?: are there| are| exist| do (?:we|you|i) have| gibt es| hay)?(?: in total| in (?:the|this|our|your) knowledge base)?\W*$)`,
 	)
-	anyDocument     = regexp.MustCompile(`^(?:` + documentNouns + `)$`)
-	countsDocuments = regexp.MustCompile(`\b(?:how many|number of|list all)(?: of| the)* (?:` + documentNouns + `)\b`)
-	filler          = regexp.MustCompile(
+	anyDocument     = lazyregexp.New(`^(?:` + documentNouns + `)$`)
+	countsDocuments = lazyregexp.New(`\b(?:how many|number of|list all)(?: of| the)* (?:` + documentNouns + `)\b`)
+	filler          = lazyregexp.New(
 		`^(?:the|an?|both|and|with|of|in|on|for|words?|term|phrase|der|die|das|den|und|le|la|les|et|el|los|y)$`,
 	)
 	// quotedEnd matches words that are one phrase, which is its group.
-	quotedEnd = regexp.MustCompile(
+	quotedEnd = lazyregexp.New(
 		`^(?:the )?(?:exact )?(?:words? |term |phrase )?["“„«']([^"“”«»]+ [^"“”«»]+)["“”»']\W*$`,
 	)
-	countTail = regexp.MustCompile(
+	countTail = lazyregexp.New(
 		` (?:are there|do we have|in total|in (?:the|this|our) knowledge base|and (?:how|what|which|who|when|where|why)|most often)\b.*|\. .*`,
 	)
 )
@@ -134,7 +134,7 @@ func mentions(text, name string) bool {
 
 func withoutExtension(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
-var editionWord = regexp.MustCompile(
+var editionWord = lazyregexp.New(
 	`^(?:.{1,2}|final|draft|jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sept?|oct|nov|dec|(?:septem|octo|novem|decem)ber)$`,
 )
 

@@ -3,13 +3,13 @@ package evidence
 import (
 	"context"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/lazyregexp"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -33,7 +33,7 @@ type SQLWriter func(tables, failure string) (sql string, isNeeded bool)
 // because the LLM decides.
 //
 //nolint:misspell // the words are of many languages
-var mayAggregate = regexp.MustCompile(`(?i)(?:^|\PL)(?:` +
+var mayAggregate = lazyregexp.New(`(?i)(?:^|\PL)(?:` +
 	`how (?:many|much|often)|number of|count|totals?|sum|overall|combined|average|mean|median|percent(?:age)?|share of|` +
 	`most|least|(?:high|low|larg|small|bigg|great|few|cheap|long|short|old|young|fast|slow|earli|heavi|busi)est|` +
 	`best[- ]?sell\pL+|top \d+|max(?:imum)?|minimum|rank(?:ing)?|(?:more|less|fewer) than|` +
@@ -46,7 +46,7 @@ var mayAggregate = regexp.MustCompile(`(?i)(?:^|\PL)(?:` +
 	`)(?:\PL|$)|多少|几个|总|總|合计|合計|平均|最|何[件人個]|いくつ|몇|합계|총|평균|가장`)
 
 // aboutDocuments matches the questions that count documents, and not rows.
-var aboutDocuments = regexp.MustCompile(`(?i)\b(?:how many|number of|all)(?: of| the)* (?:documents|docs|files)\b`)
+var aboutDocuments = lazyregexp.New(`(?i)\b(?:how many|number of|all)(?: of| the)* (?:documents|docs|files)\b`)
 
 const (
 	tableHits   = 5 // the best hits, whose tables a question may be about
@@ -187,9 +187,9 @@ func (e *Evidence) MayLackRows() bool {
 }
 
 // countsItems matches the questions that count or list what any document may have, such as the projects of a report.
-var countsItems = regexp.MustCompile(`(?i)\b(?:how many|number of|count|(?:list|show)(?: me)? all)\b`)
+var countsItems = lazyregexp.New(`(?i)\b(?:how many|number of|count|(?:list|show)(?: me)? all)\b`)
 
-var spreadsheetType = regexp.MustCompile(`csv|tab-separated|spreadsheet|excel`)
+var spreadsheetType = lazyregexp.New(`csv|tab-separated|spreadsheet|excel`)
 
 // mayBeRow reports whether a hit looks like a record, or is from a spreadsheet.
 func mayBeRow(h *v1.Hit) bool {

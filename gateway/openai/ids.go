@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
 	"granary.dev/granary/gateway/openai/wire"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Prefixes of ids here, and of resource names in the API.
@@ -26,11 +26,11 @@ const (
 )
 
 var (
-	baseID     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
-	batchID    = regexp.MustCompile(`^[a-z2-7]{24}$`)
+	baseID     = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	documentID = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
+	batchID    = lazyregexp.New(`^[a-z2-7]{24}$`)
 	// generatedID matches the knowledge base ids that this package generates.
-	generatedID = regexp.MustCompile(`^[a-p][a-z2-7]{23}$`)
+	generatedID = lazyregexp.New(`^[a-p][a-z2-7]{23}$`)
 )
 
 var idText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)

@@ -6,21 +6,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/sheet"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 var (
 	// idSuffix matches names such as order_id, which may identify the record or refer to another table.
-	idSuffix = regexp.MustCompile(`[a-z](Id|ID)$|[ _-](?i:id|key|no|number)$|\$oid$`)
+	idSuffix = lazyregexp.New(`[a-z](Id|ID)$|[ _-](?i:id|key|no|number)$|\$oid$`)
 	// contentHash matches the id of a record without an id field.
-	contentHash = regexp.MustCompile(`^[0-9a-f]{20}$`)
+	contentHash = lazyregexp.New(`^[0-9a-f]{20}$`)
 )
 
 // DocumentID returns id if it is a valid document id, and otherwise derives one from it.

@@ -1,10 +1,10 @@
 package records
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -12,9 +12,9 @@ import (
 const pythonStringPattern = `'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"`
 
 var (
-	pythonString = regexp.MustCompile(pythonStringPattern)
+	pythonString = lazyregexp.New(pythonStringPattern)
 	// pythonList matches a list of strings as Python prints it, or as NumPy does without commas.
-	pythonList = regexp.MustCompile(`^\[\s*(?:(?:` + pythonStringPattern + `)\s*,?\s*)+\]$`)
+	pythonList = lazyregexp.New(`^\[\s*(?:(?:` + pythonStringPattern + `)\s*,?\s*)+\]$`)
 )
 
 // parseList reads a JSON array or a Python list.

@@ -7,24 +7,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 var (
 	// arrayStart matches the beginning of an array of records.
-	arrayStart = regexp.MustCompile(`^\s*\[`)
+	arrayStart = lazyregexp.New(`^\s*\[`)
 	// wrappedStart matches the beginning of an object, up to its first array if that has objects: {"total": 2, "items": [{
-	wrappedStart = regexp.MustCompile(`^\s*\{[^\[]*"([^"]*)"\s*:\s*\[\s*\{`)
+	wrappedStart = lazyregexp.New(`^\s*\{[^\[]*"([^"]*)"\s*:\s*\[\s*\{`)
 	// tableSchemaStart matches the same in what pandas writes with orient="table", whose first array is the schema.
-	tableSchemaStart = regexp.MustCompile(`(?s)^\s*\{\s*"schema"\s*:\s*\{.*?\}\s*,\s*"(data)"\s*:\s*\[\s*\{`)
+	tableSchemaStart = lazyregexp.New(`(?s)^\s*\{\s*"schema"\s*:\s*\{.*?\}\s*,\s*"(data)"\s*:\s*\[\s*\{`)
 	// nestedStart matches the beginning of an object whose first value is an object or array.
-	nestedStart = regexp.MustCompile(`^\s*\{\s*"(\\.|[^"\\])*"\s*:\s*[\[{]`)
+	nestedStart = lazyregexp.New(`^\s*\{\s*"(\\.|[^"\\])*"\s*:\s*[\[{]`)
 	// indentedStart matches the beginning of an object that spans lines.
-	indentedStart = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]`)
+	indentedStart = lazyregexp.New(`^\s*\{[ \t]*[\r\n]`)
 
-	stringOrNaN = regexp.MustCompile(`"(\\.|[^"\\])*"|NaN`)
+	stringOrNaN = lazyregexp.New(`"(\\.|[^"\\])*"|NaN`)
 )
 
 // readJSON tells the layouts of JSON apart.

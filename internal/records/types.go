@@ -4,16 +4,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
 // bareNumber matches a number without a unit or another mark, which loses nothing as a JSON number.
-var bareNumber = regexp.MustCompile(`^[-−]?\d([\d.,\x{a0}\x{202f}]*\d)?([eE][-+]\d+)?$`)
+var bareNumber = lazyregexp.New(`^[-−]?\d([\d.,\x{a0}\x{202f}]*\d)?([eE][-+]\d+)?$`)
 
 // cellsOf returns the values of a field as package sheet takes them.
 func (s *sample) cellsOf(name string) []sheet.Cell {

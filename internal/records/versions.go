@@ -2,29 +2,29 @@ package records
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/domain/dotted"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
 // As a price, 1.10 is 1.1. As a version or a section it is not, and a filter for the one would admit the other.
 
 var (
-	twoParts     = regexp.MustCompile(`^\d+\.\d+$`)
-	furtherParts = regexp.MustCompile(`^\d+\.\d{1,2}(\.(\d{1,2}|x)\b|-?(alpha|beta|rc|dev|pre))|^v\d+\.\d`)
-	paddedPart   = regexp.MustCompile(`^\d+\.0\d+$`) // as in 3.05 or 3.00
-	trailingZero = regexp.MustCompile(`^-?\d+\.\d*0$`)
-	shortPart    = regexp.MustCompile(`^\d+\.\d$`)
-	roundPart    = regexp.MustCompile(`^\d+\.([3-9]0|75|95|99)$`)
+	twoParts     = lazyregexp.New(`^\d+\.\d+$`)
+	furtherParts = lazyregexp.New(`^\d+\.\d{1,2}(\.(\d{1,2}|x)\b|-?(alpha|beta|rc|dev|pre))|^v\d+\.\d`)
+	paddedPart   = lazyregexp.New(`^\d+\.0\d+$`) // as in 3.05 or 3.00
+	trailingZero = lazyregexp.New(`^-?\d+\.\d*0$`)
+	shortPart    = lazyregexp.New(`^\d+\.\d$`)
+	roundPart    = lazyregexp.New(`^\d+\.([3-9]0|75|95|99)$`)
 )
 
 // findVersion returns a cell which shows that a column of numbers has versions, or "".
 func findVersion(name string, cells []sheet.Cell) string {
-	first := func(pattern *regexp.Regexp) string {
+	first := func(pattern *lazyregexp.Regexp) string {
 		isMatch := func(c sheet.Cell) bool { return c.Type != sheet.Number && pattern.MatchString(c.Text) }
 		if at := slices.IndexFunc(cells, isMatch); at >= 0 {
 			return cells[at].Text

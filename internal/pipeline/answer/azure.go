@@ -4,14 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 var (
-	azureAddress = regexp.MustCompile(
+	azureAddress = lazyregexp.New(
 		`(?i)^https://[a-z0-9-]+\.(openai|cognitiveservices|services\.ai)\.azure\.com([:/]|$)`,
 	)
-	azureDeployment = regexp.MustCompile(`^/openai/deployments/([^/]+)`)
+	azureDeployment = lazyregexp.New(`^/openai/deployments/([^/]+)`)
 )
 
 // useAzureV1 turns the address that Azure's portal shows into that of the same resource's v1 API, which is compatible

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
@@ -51,8 +51,8 @@ type streamOptions struct {
 const defaultTemperature = 0.2
 
 var (
-	openAIAddress = regexp.MustCompile(`(?i)^https://([a-z0-9-]+\.)*(api\.openai\.com|openai\.azure\.com)([:/]|$)`)
-	openAIModel   = regexp.MustCompile(`(^|/)(gpt-|o)\d`)
+	openAIAddress = lazyregexp.New(`(?i)^https://([a-z0-9-]+\.)*(api\.openai\.com|openai\.azure\.com)([:/]|$)`)
+	openAIModel   = lazyregexp.New(`(^|/)(gpt-|o)\d`)
 )
 
 func encodeChat(c Config, v variant, req request, maxTokens int) any {

@@ -1,10 +1,11 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 const (
@@ -19,27 +20,27 @@ const (
 var (
 	// citations matches the forms in which models cite passages: [1], [1, 2], [1-3], [[1]], [^1],
 	// [Source 1], 【1】, ［1］ and (Passage 1).
-	citations = regexp.MustCompile(`(?i)\[\[` + citationList + `\]\]|\[` + citationList + `\]|【\d{1,3}[^】\n]{0,20}】|` +
+	citations = lazyregexp.New(`(?i)\[\[` + citationList + `\]\]|\[` + citationList + `\]|【\d{1,3}[^】\n]{0,20}】|` +
 		`［` + citationList + `］|\(` + sourceLabel + `\d{1,3}` + furtherItems + `\)`)
-	cited = regexp.MustCompile(`^(?:` + citations.String() + `)`)
+	cited = lazyregexp.New(`^(?:` + citations.String() + `)`)
 	// unfinished matches what may be the start of a citation.
-	unfinished = regexp.MustCompile(
+	unfinished = lazyregexp.New(
 		`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`,
 	)
 	// citedLine matches a line that ends with a citation.
-	citedLine = regexp.MustCompile(`(?m)\S+ (?:` + citations.String() + `)+[.:]?$`)
+	citedLine = lazyregexp.New(`(?m)\S+ (?:` + citations.String() + `)+[.:]?$`)
 	// footnote matches the start of a footnote's definition, which repeats a source.
-	footnote = regexp.MustCompile(`^\s*\[\^\d{1,3}\]:`)
+	footnote = lazyregexp.New(`^\s*\[\^\d{1,3}\]:`)
 
-	numberOrRange = regexp.MustCompile(`(\d+)(?: ?[-–] ?(\d+))?`)
-	numberList    = regexp.MustCompile(`^\[\d+(?:[-–,; ]+\d+)+\]$`)
+	numberOrRange = lazyregexp.New(`(\d+)(?: ?[-–] ?(\d+))?`)
+	numberList    = lazyregexp.New(`^\[\d+(?:[-–,; ]+\d+)+\]$`)
 	// fromZero matches the start of a subscript, a list or a range such as [0-9]. Passages are counted from 1.
-	fromZero = regexp.MustCompile(`^\[+\^?0\D`)
-	lastWord = regexp.MustCompile(`\S+ ?$`)
+	fromZero = lazyregexp.New(`^\[+\^?0\D`)
+	lastWord = lazyregexp.New(`\S+ ?$`)
 	// operand matches the end of an expression that a subscript may follow, such as argv or m[0].
-	operand = regexp.MustCompile(`(?:\w+|\))(?:\[\w+\])*$`)
+	operand = lazyregexp.New(`(?:\w+|\))(?:\[\w+\])*$`)
 	// operator matches the arithmetic that follows a subscript, and never a citation.
-	operator = regexp.MustCompile(`^(?:\^| ?[=+] ?[\w(]| [*/] |\*[\w(])`)
+	operator = lazyregexp.New(`^(?:\^| ?[=+] ?[\w(]| [*/] |\*[\w(])`)
 )
 
 // citedNumbers returns the numbers in a citation, with ranges expanded.

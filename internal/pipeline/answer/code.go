@@ -1,18 +1,18 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
 var (
 	// delimiterRow matches a line that may make a table of the lines around it.
-	delimiterRow = regexp.MustCompile(`^[\s>|:]*-[\s|:-]*$`)
-	spacedMark   = regexp.MustCompile(`[\[(] [^\[\]()\n]{1,30}[\])]`)
-	pipe         = regexp.MustCompile(`\\*\|`)
+	delimiterRow = lazyregexp.New(`^[\s>|:]*-[\s|:-]*$`)
+	spacedMark   = lazyregexp.New(`[\[(] [^\[\]()\n]{1,30}[\])]`)
+	pipe         = lazyregexp.New(`\\*\|`)
 )
 
 // codeBlockAt returns the code block at the start of text, or nil. Indented lines with citations are prose.

@@ -2,17 +2,17 @@ package answer
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
 // doneWord matches the word that ends a research, with the emphasis and punctuation that touch it.
-var doneWord = regexp.MustCompile("[*_`\"'“«]*" + done + "[*_`\"'”».:,]*")
+var doneWord = lazyregexp.New("[*_`\"'“«]*" + done + "[*_`\"'”».:,]*")
 
 // note keeps what a reply of the model says. The last reply sums up the earlier ones, and so replaces them.
 func (r *research) note(text string, last bool) {

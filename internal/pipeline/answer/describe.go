@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -158,7 +159,7 @@ func (w *Writer) askAboutImage(
 }
 
 // generatedText matches a description in a passage.
-var generatedText = regexp.MustCompile(regexp.QuoteMeta(kb.DescriptionMark) + `.*`)
+var generatedText = lazyregexp.New(regexp.QuoteMeta(kb.DescriptionMark) + `.*`)
 
 // ownText returns what the document itself says in a passage.
 func (p Passage) ownText() string { return generatedText.ReplaceAllString(p.Text, "") }

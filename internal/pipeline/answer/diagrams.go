@@ -2,10 +2,10 @@ package answer
 
 import (
 	"html"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
@@ -50,7 +50,7 @@ var otherReference = anyOf(
 
 var (
 	// quotedReference captures the address of a simple reference, and what follows it, unless that could extend it.
-	quotedReference = regexp.MustCompile(
+	quotedReference = lazyregexp.New(
 		`(?i)(?:(?:<img\s+|\b)(?:img|image|icon|link|src|href|url)["']?\s*[:=(]|\b(?:click|link) +\w+(?: +href)?)\s*` +
 			`(?:"([^"'\s\\]+)"|'([^"'\s\\]+)')(\s*(?:[,;})\]/>]|$)|\s+(?:\b|["%]))`,
 	)
@@ -61,16 +61,16 @@ var (
 		`^\s*!include <[\w/.-]+>$`, // PlantUML's standard library
 	)
 
-	mermaidEntity    = regexp.MustCompile(`&?#(\d+;)|#([a-zA-Z]+;)`)
-	mermaidDirective = regexp.MustCompile(`(?s)%%\{.*?\}%%|(?m:^[ \t]*%%[^{\n][^\n]*\n)`)
-	backslash        = regexp.MustCompile(`\\(?:\n\s*)?`)
+	mermaidEntity    = lazyregexp.New(`&?#(\d+;)|#([a-zA-Z]+;)`)
+	mermaidDirective = lazyregexp.New(`(?s)%%\{.*?\}%%|(?m:^[ \t]*%%[^{\n][^\n]*\n)`)
+	backslash        = lazyregexp.New(`\\(?:\n\s*)?`)
 )
 
 // maxEncodings is more layers of entities than a diagram has a reason for.
 const maxEncodings = 4
 
-func anyOf(patterns ...string) *regexp.Regexp {
-	return regexp.MustCompile(`(?im)` + strings.Join(patterns, "|"))
+func anyOf(patterns ...string) *lazyregexp.Regexp {
+	return lazyregexp.New(`(?im)` + strings.Join(patterns, "|"))
 }
 
 // isUnsafeDiagram reports whether a client that draws a block may load or link an address that no passage has.

@@ -1,8 +1,9 @@
 package answer
 
 import (
-	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // maxFormulaBytes bounds how far the closing delimiter of a formula may be.
@@ -11,12 +12,12 @@ const maxFormulaBytes = 2 << 10
 var (
 	// inlineStop and displayStop match what an inline and a display formula cannot contain. A further
 	// opening delimiter counts, which keeps the scan of a run of them linear.
-	inlineStop  = regexp.MustCompile("[\n`。]|\\. |~~~|\\\\\\(")
-	displayStop = regexp.MustCompile("`|~~~|\n[ \t\r]*\n|(?:^|[^\\\\])\\\\\\[")
+	inlineStop  = lazyregexp.New("[\n`。]|\\. |~~~|\\\\\\(")
+	displayStop = lazyregexp.New("`|~~~|\n[ \t\r]*\n|(?:^|[^\\\\])\\\\\\[")
 	// mathSign tells a formula from an amount of money, and from escaped brackets.
-	mathSign = regexp.MustCompile(`[=\\^_+<>]`)
+	mathSign = lazyregexp.New(`[=\\^_+<>]`)
 	// loadsURL matches the LaTeX with which KaTeX and MathJax make links or load images.
-	loadsURL = regexp.MustCompile(
+	loadsURL = lazyregexp.New(
 		`(?i)href|\burl\b|\bsrc\b|includegraphics|csname|mmlToken|\\(?:html|style|bbox|require|unicode)|//`,
 	)
 )
@@ -24,7 +25,7 @@ var (
 // formulaDelimiters lists the LaTeX delimiters that models use, the longer of two similar ones first.
 var formulaDelimiters = []struct {
 	opening, closing string
-	stop             *regexp.Regexp
+	stop             *lazyregexp.Regexp
 }{{"$$", "$$", displayStop}, {`\[`, `\]`, displayStop}, {`\(`, `\)`, inlineStop}, {"$", "$", inlineStop}}
 
 // formulaLen returns the length of the LaTeX formula at the start of s, or 0. before is the byte that

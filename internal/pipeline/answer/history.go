@@ -1,15 +1,15 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // turnLabel matches a line of a turn that would pass for the start of another.
-var turnLabel = regexp.MustCompile(`(?m)^(Question|Answer|Last question):`)
+var turnLabel = lazyregexp.New(`(?m)^(Question|Answer|Last question):`)
 
 // recentHistory returns the most recent turns that fit into maxBytes. A follow-up may ask to change any line of the
 // last answer or of earlier code, so these may take all the room.

@@ -3,11 +3,12 @@ package answer
 import (
 	"encoding/json"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Intent is what a question needs besides the best passages, as the model names it.
@@ -29,12 +30,12 @@ const maxSubjectBytes = 200
 
 var (
 	// englishWord matches frequent English words that are rare in other languages.
-	englishWord = regexp.MustCompile(
+	englishWord = lazyregexp.New(
 		`(?i)^(?:is|are|do|did|was there)\s|\b(?:what|which|who|whose|when|where|why|how|the|this|that|does|can|should|have|` +
 			`and|with|from|about|our|my|you|any|list|show|tell|summari[sz]e|summary)\b`,
 	)
 	// beyondRules matches English wordings whose intent only the model can name, such as a range of days.
-	beyondRules = regexp.MustCompile(
+	beyondRules = lazyregexp.New(
 		`(?i)\b(?:(?:last|this|past|previous|next) (?:\w+ )?(?:days|weeks?|weekend|months?|night|\w+day)|ago|since|recap|rundown|synopsis)\b`,
 	)
 )

@@ -1,28 +1,28 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
 var (
-	address = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|www\\.)[^\\s<>\"`|\\[\\]\\\\]+")
-	begins  = regexp.MustCompile(`^(?:` + address.String() + `)`)
-	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`) // what may follow a complete URL
-	origin  = regexp.MustCompile(`^\w+://[^/?#]+`)
+	address = lazyregexp.New("(?i)(?:(?:https?|ftp)://|www\\.)[^\\s<>\"`|\\[\\]\\\\]+")
+	begins  = lazyregexp.New(`^(?:` + address.String() + `)`)
+	over    = lazyregexp.New(`^[.,:!?*_)]*(?:\s|$)`) // what may follow a complete URL
+	origin  = lazyregexp.New(`^\w+://[^/?#]+`)
 
 	// target matches what a link may lead to. It includes characters at which some parsers end a bare URL.
-	target       = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|mailto:|\\btel:)[^\\s<>\"`]+")
-	beginsTarget = regexp.MustCompile(`^(?:` + target.String() + `)`)
+	target       = lazyregexp.New("(?i)(?:(?:https?|ftp)://|mailto:|\\btel:)[^\\s<>\"`]+")
+	beginsTarget = lazyregexp.New(`^(?:` + target.String() + `)`)
 	// targetEscaper encodes the characters that could end a link, or its table cell.
 	targetEscaper = strings.NewReplacer(
 		" ", "%20", "\t", "%09", "\n", "%0A", "<", "%3C", ">", "%3E", `"`, "%22", "`", "%60", "|", "%7C", `\`, "%5C",
 	)
 	parenthesisEscaper = strings.NewReplacer("(", "%28", ")", "%29")
-	simpleParentheses  = regexp.MustCompile(`^[^()]*(?:\([^()]*\)[^()]*)*$`)
+	simpleParentheses  = lazyregexp.New(`^[^()]*(?:\([^()]*\)[^()]*)*$`)
 )
 
 // sentencePunctuation may follow a URL, and hardly ever ends one.
@@ -30,9 +30,9 @@ const sentencePunctuation = ".,;:!?"
 
 // addressEnds match where a URL may end without a space: at non-ASCII punctuation, or else at a
 // script that attaches its words. Either can also be part of the URL.
-var addressEnds = []*regexp.Regexp{
-	regexp.MustCompile(`[^\PP[:ascii:]]|\pZ`),
-	regexp.MustCompile(`[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`),
+var addressEnds = []*lazyregexp.Regexp{
+	lazyregexp.New(`[^\PP[:ascii:]]|\pZ`),
+	lazyregexp.New(`[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`),
 }
 
 // removed replaces a URL that occurs in no passage.

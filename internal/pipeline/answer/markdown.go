@@ -2,26 +2,26 @@ package answer
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
 var (
 	// ends matches what may follow a citation without a space.
-	ends = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`)
+	ends = lazyregexp.New(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`)
 	// entityStart matches an entity, and what may become one when a citation or a link is removed.
-	entityStart = regexp.MustCompile(`^&(?:#|\w*(?:[;\[!(【［]|$))`)
-	mathStart   = regexp.MustCompile(`\$|\\[(\[]|\\begin`)
+	entityStart = lazyregexp.New(`^&(?:#|\w*(?:[;\[!(【［]|$))`)
+	mathStart   = lazyregexp.New(`\$|\\[(\[]|\\begin`)
 
 	// Parsers disagree on whether these end a line.
 	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u2028", "\n", "\u2029", "\n")
 	// Clients drop these, which would join the text around them after it was checked.
-	unprintable = regexp.MustCompile(`[\x00-\x08\x0B\x0C\x0E-\x1F\x{FDD0}-\x{FDEF}]`)
+	unprintable = lazyregexp.New(`[\x00-\x08\x0B\x0C\x0E-\x1F\x{FDD0}-\x{FDEF}]`)
 )
 
 // checker sanitizes the model's output for display.

@@ -1,12 +1,12 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // MaxQueries is the most queries that are derived from a question. The question itself is searched for as well.
@@ -19,15 +19,15 @@ const maxQueryBytes = 500
 // languages only punctuation and length count.
 var (
 	// continuation matches a question that refers to an earlier one.
-	continuation = regexp.MustCompile(
+	continuation = lazyregexp.New(
 		`(?i)^\P{L}*(?:and|or|but|also|so|then|same|what about|how about|i mean|i meant|no|und|oder|aber|et|ou|mais|y|pero)(?:\P{L}|$)|` +
 			`\b(?:it|its|they|them|their|theirs|this|that|these|those|he|him|his|she|her|one|ones|other|else|more|there|then|same|such|former|latter|` +
 			`dies\w*|da(?:von|zu|mit|bei|rin|für|nach|mals)|dort|cela|là-bas|eso|esto|entonces)\b|\b(?:allí|ahí)`,
 	)
 	// existential matches a "there" that refers to no place.
-	existential = regexp.MustCompile(`(?i)\b(?:(?:is|are|was|were|will) there|there(?:'s| is| are| was| were| will))\b`)
+	existential = lazyregexp.New(`(?i)\b(?:(?:is|are|was|were|will) there|there(?:'s| is| are| was| were| will))\b`)
 	// courtesy matches greetings, apologies and thanks, which distract a search.
-	courtesy = regexp.MustCompile(
+	courtesy = lazyregexp.New(
 		`(?i)^\s*(?:hi|hello|hey|hallo|bonjour|hola|good (?:morning|afternoon|evening)|guten (?:morgen|tag|abend))(?: there| all| everyone)?[,.!]|` +
 			`\b(?:sorry|apologies|excuse me|entschuldigung)\b[^,.!?]{0,40}[,.!]|` +
 			`\b(?:many )?(?:thanks|thank you|cheers|vielen dank|danke|merci|gracias)\b[^,.!?]{0,25}(?:[,.!]|$)|` +
@@ -36,16 +36,16 @@ var (
 			`\bi(?: would|'d) like to know\b|\b(?:please|bitte|por favor)\b`,
 	)
 	// secondQuestion matches the start of a further question. The group is the separator.
-	secondQuestion = regexp.MustCompile(
+	secondQuestion = lazyregexp.New(
 		`(?i)(\?\s+|[？؟]\s*)\S|(,? (?:and|und|et) )(?:what|when|where|who|why|how|which|wie|wann|wo|wer|warum|quand|comment|combien)\b`,
 	)
 	// comparisons match a question about two things. The groups are the things.
-	comparisons = []*regexp.Regexp{
-		regexp.MustCompile(`(?i)\b(?:between|zwischen|entre) (.+?) (?:and|und|et|y) (.+)`),
-		regexp.MustCompile(`(?i)\b(?:compare|vergleiche) (.+?) (?:and|with|to|und|mit) (.+)`),
-		regexp.MustCompile(`(?i)(.+?) (?:vs\.?|versus|compared? (?:to|with)|differ(?:s|ent)? from) (.+)`),
+	comparisons = []*lazyregexp.Regexp{
+		lazyregexp.New(`(?i)\b(?:between|zwischen|entre) (.+?) (?:and|und|et|y) (.+)`),
+		lazyregexp.New(`(?i)\b(?:compare|vergleiche) (.+?) (?:and|with|to|und|mit) (.+)`),
+		lazyregexp.New(`(?i)(.+?) (?:vs\.?|versus|compared? (?:to|with)|differ(?:s|ent)? from) (.+)`),
 	}
-	comparing = regexp.MustCompile(`(?i)\b(?:differ|compar|vs\b|versus|unterschied|vergleich|différence|diferencia)`)
+	comparing = lazyregexp.New(`(?i)\b(?:differ|compar|vs\b|versus|unterschied|vergleich|différence|diferencia)`)
 )
 
 // ruleQueries derives queries from a question without a model, the most promising first. It

@@ -2,8 +2,9 @@ package answer
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // style is what a [Writer] has learned about how its model marks reasoning. Some chat templates put
@@ -21,14 +22,14 @@ const (
 )
 
 var (
-	thinking   = regexp.MustCompile(`(?i)^<(?:think|thinking|thought|reasoning)>`)
-	mayThink   = regexp.MustCompile(`(?i)^<(?:t|th[a-z]{0,6}|r|re[a-z]{0,7})?$`) // may be a prefix of the tag
-	closingTag = regexp.MustCompile(`(?i)</(?:think|thinking|thought|reasoning)>`)
+	thinking   = lazyregexp.New(`(?i)^<(?:think|thinking|thought|reasoning)>`)
+	mayThink   = lazyregexp.New(`(?i)^<(?:t|th[a-z]{0,6}|r|re[a-z]{0,7})?$`) // may be a prefix of the tag
+	closingTag = lazyregexp.New(`(?i)</(?:think|thinking|thought|reasoning)>`)
 	// thought matches the closing tag, unless it is quoted.
-	thought = regexp.MustCompile("(?i)(?:^|[^`\"'])</(?:think|thinking|thought)>")
+	thought = lazyregexp.New("(?i)(?:^|[^`\"'])</(?:think|thinking|thought)>")
 	// bedrockBlock matches reasoning as Amazon Bedrock marks it. It always has both tags, and a stream has a
 	// block for each fragment, so a block can end with a quotation mark.
-	bedrockBlock = regexp.MustCompile(`(?is)^\s*<reasoning>.*?</reasoning>`)
+	bedrockBlock = lazyregexp.New(`(?is)^\s*<reasoning>.*?</reasoning>`)
 )
 
 // errLateTag means that statements already sent turned out to be reasoning.

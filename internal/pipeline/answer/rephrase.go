@@ -3,9 +3,10 @@ package answer
 import (
 	"context"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // rephraseRules is the system prompt for a second search. As for a rewrite, the prompt has no passages, so no document
@@ -63,9 +64,9 @@ func (w *Writer) Rephrase(parent context.Context, q Question, tried, languages [
 }
 
 var (
-	refusalField = regexp.MustCompile(`"refusal"\s*:\s*("(?:[^"\\]|\\.)*")`)
+	refusalField = lazyregexp.New(`"refusal"\s*:\s*("(?:[^"\\]|\\.)*")`)
 	// plainSentence matches words with the punctuation of one sentence, and so no address, markup or figure.
-	plainSentence = regexp.MustCompile(`^¡?\pL[\pL\pM\p{Zs}\x{200c}\x{200d},，、،'’·-]*[.!。।۔։።]?$`)
+	plainSentence = lazyregexp.New(`^¡?\pL[\pL\pM\p{Zs}\x{200c}\x{200d},，、،'’·-]*[.!。।۔։።]?$`)
 )
 
 // parseRefusal returns the refusal of a reply, unless it is more than a translation could be. It reaches the user

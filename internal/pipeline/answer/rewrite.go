@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -132,7 +132,7 @@ func (w *Writer) askBriefly(
 	return r.head, got.truncated || r.truncated, err
 }
 
-var arrayStart = regexp.MustCompile(`\[\s*"`)
+var arrayStart = lazyregexp.New(`\[\s*"`)
 
 // parseQueries returns the first JSON array of strings that follows the model's reasoning.
 func parseQueries(text string) []string {

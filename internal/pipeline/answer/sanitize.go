@@ -1,11 +1,11 @@
 package answer
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 )
 
@@ -30,7 +30,7 @@ const (
 
 var (
 	// specialToken matches the tokens of chat templates, and the word of a refusal.
-	specialToken = regexp.MustCompile(strings.Join([]string{
+	specialToken = lazyregexp.New(strings.Join([]string{
 		`<[|｜][^\s<>]{1,80}>|<\w+[|｜]>|\[\|\w+\|\]`, // ChatML, Llama 3, DeepSeek, Harmony, EXAONE
 		`<</?SYS>>|\[/?(?:INST|SYS|SYSTEM_PROMPT|AVAILABLE_TOOLS|TOOL_[A-Z]+|CALL_ID|THINK|IMG\w*|[gs]MASK)\]`,
 		`(?i:</?(?:s|[bes]o[spt](?:_token)?|pad|unk|system|user|assistant|human|think|thinking|thought|reasoning)>)`,
@@ -41,7 +41,7 @@ var (
 	}, "|"))
 
 	// expressionEnd matches text after which a number in brackets is a subscript or a list, as in code without fences.
-	expressionEnd = regexp.MustCompile(`(?:[\w)](?:\[[^\[\]]*\])*|[=(\[{^] ?|["'\]][:,] ?)$`)
+	expressionEnd = lazyregexp.New(`(?:[\w)](?:\[[^\[\]]*\])*|[=(\[{^] ?|["'\]][:,] ?)$`)
 
 	unescaper = strings.NewReplacer(citationEscape, "", tokenEscape, "")
 )

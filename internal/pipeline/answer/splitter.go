@@ -1,11 +1,11 @@
 package answer
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 	"granary.dev/granary/internal/pipeline/chunk"
 )
@@ -20,16 +20,16 @@ const (
 )
 
 var (
-	listItem = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
-	heading  = regexp.MustCompile(`^#{1,6}[ \t]`)
+	listItem = lazyregexp.New(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
+	heading  = lazyregexp.New(`^#{1,6}[ \t]`)
 	// numbering matches the number of a step or a section, whose full stop ends no sentence.
-	numbering = regexp.MustCompile(`^[>*_ ]*(?:Step )?\d{1,3}(?:\.\d{1,3})*\.[*_]*$`)
+	numbering = lazyregexp.New(`^[>*_ ]*(?:Step )?\d{1,3}(?:\.\d{1,3})*\.[*_]*$`)
 	// openInline matches the start of a code span or a link that more input may complete.
-	openInline = regexp.MustCompile("`|" + `!?\[(?:[^\[\]]|\[[^\]]*(?:\]|$))*(?:\]?$|\]\()`)
+	openInline = lazyregexp.New("`|" + `!?\[(?:[^\[\]]|\[[^\]]*(?:\]|$))*(?:\]?$|\]\()`)
 	// blockStart matches the start of a table or a code block.
-	blockStart = regexp.MustCompile("(?m)^[ \t]*\\||^(?: {4}|\t)|```|~~~")
+	blockStart = lazyregexp.New("(?m)^[ \t]*\\||^(?: {4}|\t)|```|~~~")
 	// beforeLastWord matches text up to its last word, which may be incomplete.
-	beforeLastWord = regexp.MustCompile(`(?s)^(.*[\s，、；])\pL`)
+	beforeLastWord = lazyregexp.New(`(?s)^(.*[\s，、；])\pL`)
 )
 
 // statementSplitter splits streamed text into statements: sentences with their trailing citations,
@@ -222,11 +222,11 @@ func firstSentenceEnd(line, written string, complete bool) int {
 
 // German writes ordinals and scales with a full stop, and the noun after them with a capital letter.
 var (
-	germanOrdinal = regexp.MustCompile(
+	germanOrdinal = lazyregexp.New(
 		`(?i)(?:^|\PL)(?:am|im|vom|zum|zur|beim|ab|bis|seit|de[mnrs]|das|die) \d{1,3}\.$`,
 	)
-	germanScale  = regexp.MustCompile(`\d (?:Tsd|Mio|Mrd|Bio)\.$`)
-	dayOfMonth   = regexp.MustCompile(`(?:^|[ (])\d\d?\.$`)
+	germanScale  = lazyregexp.New(`\d (?:Tsd|Mio|Mrd|Bio)\.$`)
+	dayOfMonth   = lazyregexp.New(`(?:^|[ (])\d\d?\.$`)
 	germanMonths = strings.Fields(
 		"Januar Februar März April Mai Juni Juli August September Oktober November Dezember", //nolint:misspell // German
 	)

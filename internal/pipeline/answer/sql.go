@@ -2,11 +2,11 @@ package answer
 
 import (
 	"context"
-	"regexp"
 	"strings"
 	"time"
 
 	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -88,8 +88,8 @@ func (w *Writer) WriteSQL(parent context.Context, q Question, req SQLRequest) SQ
 }
 
 var (
-	fencedCode = regexp.MustCompile("(?s)```(?i:sqlite|sql)?(.*?)```")
-	queryStart = regexp.MustCompile(`(?im)^\s*(?:select|with)\s`)
+	fencedCode = lazyregexp.New("(?s)```(?i:sqlite|sql)?(.*?)```")
+	queryStart = lazyregexp.New(`(?im)^\s*(?:select|with)\s`)
 )
 
 // parseSQL reads a reply, which may have a code fence or a sentence before the query.

@@ -3,10 +3,10 @@ package answer
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
@@ -18,9 +18,9 @@ type streamError struct {
 }
 
 var (
-	rateLimitCode = regexp.MustCompile(`rate_limit|too_many_requests|\b429\b`)
+	rateLimitCode = lazyregexp.New(`rate_limit|too_many_requests|\b429\b`)
 	// askedWait matches OpenAI's "try again in 1m2.5s" and Azure's "retry after 7 seconds".
-	askedWait = regexp.MustCompile(`(?i)(?:try again in|retry after) ((?:[\d.]+ ?(?:ms|s|m|h))+)`)
+	askedWait = lazyregexp.New(`(?i)(?:try again in|retry after) ((?:[\d.]+ ?(?:ms|s|m|h))+)`)
 )
 
 // failure returns the error that the same failure would have been with a status of its own.

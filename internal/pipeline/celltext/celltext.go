@@ -4,10 +4,11 @@
 package celltext
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // NumberNotation reads one way of writing numbers, and returns the number as [strconv.ParseFloat] accepts it.
@@ -24,7 +25,7 @@ var (
 )
 
 func numberNotation(pattern string, replacements ...string) NumberNotation {
-	form := regexp.MustCompile(pattern)
+	form := lazyregexp.New(pattern)
 	plain := strings.NewReplacer(append(replacements, "−", "-")...)
 
 	return func(text string) (string, bool) {
@@ -91,7 +92,7 @@ var clocks = []string{
 }
 
 func dateNotation(pattern string, days ...string) DateNotation {
-	form := regexp.MustCompile(pattern)
+	form := lazyregexp.New(pattern)
 
 	var withClock []string
 	for _, day := range days {

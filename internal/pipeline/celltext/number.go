@@ -2,11 +2,12 @@ package celltext
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Number is the number in a cell.
@@ -28,17 +29,17 @@ const (
 
 var (
 	// beforeDigits matches a sign on either side of a currency, and the point of ".5".
-	beforeDigits = regexp.MustCompile(`^([-−–] ?|[+(]?)(?:(` + currencyPattern + `)\p{Zs}*([-−(]?))?(\.?)$`)
+	beforeDigits = lazyregexp.New(`^([-−–] ?|[+(]?)(?:(` + currencyPattern + `)\p{Zs}*([-−(]?))?(\.?)$`)
 	// afterDigits matches the point of a rank, a scale, and the end of a sign on either side of a unit.
-	afterDigits = regexp.MustCompile(
+	afterDigits = lazyregexp.New(
 		`^\.?\p{Zs}?(` + scalePattern + `)??(\)?)\p{Zs}?(%|` + currencyPattern + `)?([-)]?)$`)
 
-	currencyAtEnd = regexp.MustCompile(`(?:` + currencyPattern + `)\p{Zs}?-?$`)
-	scaleAtStart  = regexp.MustCompile(`^\p{Zs}?(` + scalePattern + `)(?:\p{Zs}?(` + currencyPattern + `)|[^\pL\pN]|$)`)
+	currencyAtEnd = lazyregexp.New(`(?:` + currencyPattern + `)\p{Zs}?-?$`)
+	scaleAtStart  = lazyregexp.New(`^\p{Zs}?(` + scalePattern + `)(?:\p{Zs}?(` + currencyPattern + `)|[^\pL\pN]|$)`)
 
 	// digitGroup matches a thousands separator that cannot be a decimal separator.
-	digitGroup   = regexp.MustCompile(`['’\p{Zs}](\d{3})`)
-	footnoteMark = regexp.MustCompile(`\s*(?:[*†‡]+|\[\w{1,3}\])$`)
+	digitGroup   = lazyregexp.New(`['’\p{Zs}](\d{3})`)
+	footnoteMark = lazyregexp.New(`\s*(?:[*†‡]+|\[\w{1,3}\])$`)
 )
 
 // exponents has the power of ten of each scale.

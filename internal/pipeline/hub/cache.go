@@ -18,10 +18,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/transformer"
 )
 
@@ -45,7 +45,7 @@ var (
 	// ErrInvalidName means that a name is not of the form OWNER/NAME.
 	ErrInvalidName = errors.New("invalid model name")
 
-	validName = regexp.MustCompile(`^\w[\w.-]{0,95}/\w[\w.-]{0,95}$`)
+	validName = lazyregexp.New(`^\w[\w.-]{0,95}/\w[\w.-]{0,95}$`)
 )
 
 // DefaultDir returns the cache folder: the value of [DirVariable], or granary/models in the user's

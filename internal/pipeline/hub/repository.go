@@ -9,10 +9,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
@@ -28,7 +28,7 @@ var (
 	ErrNotOnHub = errors.New("the hub does not provide this model")
 
 	errIdle     = fmt.Errorf("no data for %s", idleTimeout)
-	validCommit = regexp.MustCompile(`^[0-9a-f]{40,64}$`)
+	validCommit = lazyregexp.New(`^[0-9a-f]{40,64}$`)
 )
 
 // file is an entry of a repository's tree.

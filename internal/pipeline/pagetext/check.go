@@ -3,10 +3,10 @@ package pagetext
 import (
 	"errors"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -32,11 +32,11 @@ const maxStampWords = 80
 
 var (
 	// commentary matches the start of a refusal, or of a description of the page.
-	commentary = regexp.MustCompile(`(?i)^(sorry|unfortunately|i(['’]m| am) (sorry|unable|not able)|` +
+	commentary = lazyregexp.New(`(?i)^(sorry|unfortunately|i(['’]m| am) (sorry|unable|not able)|` +
 		`i (can ?not|can['’]t|do not see|don['’]t see)|please (provide|upload|attach) (the|an?) (image|page)|` +
 		`(the|this) (image|picture) (is|shows|contains|displays|depicts|appears))\b`)
-	pageNumberLine = regexp.MustCompile(`(?m)^[\pL -]{0,12}\d{1,4}(?:[\pL /]{1,6}\d{1,4})?[ -]*$`)
-	sentenceEnd    = regexp.MustCompile(`([.!?]) |([。！？])`)
+	pageNumberLine = lazyregexp.New(`(?m)^[\pL -]{0,12}\d{1,4}(?:[\pL /]{1,6}\d{1,4})?[ -]*$`)
+	sentenceEnd    = lazyregexp.New(`([.!?]) |([。！？])`)
 )
 
 // Reading is an accepted transcription of a page.

@@ -7,9 +7,9 @@ package pagetext
 
 import (
 	"html"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -23,37 +23,37 @@ type block struct {
 // rewrites turn the markup of a reply into plain lines of Markdown. Models write tables in HTML even if asked not to,
 // and those of the Docling family write DocTags.
 var rewrites = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	with    string
 }{
-	{regexp.MustCompile("(?m)^ *```.*$|<\\|\\w+\\|>|<end_of_utterance>|<!--.*?-->"), ""},
+	{lazyregexp.New("(?m)^ *```.*$|<\\|\\w+\\|>|<end_of_utterance>|<!--.*?-->"), ""},
 
-	{regexp.MustCompile(`<(?:title|section_header_level_\d|h\d)>(?:<loc_\d+>)*`), "\n\n## "},
-	{regexp.MustCompile(`<(?:list_item|li)>(?:<loc_\d+>)*(?:[-•·] )?`), "\n- "},
-	{regexp.MustCompile(`<checkbox_selected>(?:<loc_\d+>)*`), "\n\n☒ "},
-	{regexp.MustCompile(`<checkbox_unselected>(?:<loc_\d+>)*`), "\n\n☐ "},
-	{regexp.MustCompile(`\s*</t[dh]>\s*|</?(?:b|i|u|em|strong)>|\s*</?t(?:head|body)>\s*`), ""},
-	{regexp.MustCompile(`<(?:[felux]cel|[cr]hed|srow)>|<t[dh]\b[^>]*>\s*`), "| "},
-	{regexp.MustCompile(`\s*<tr\b[^>]*>\s*`), ""},
-	{regexp.MustCompile(`<nl>|</tr>`), " |\n"},
-	{regexp.MustCompile(`<br ?/?>`), " "},
-	{regexp.MustCompile(`(?:<loc_\d+>)+|<(?:table|div|p) [^>]*>|</?(?:` + blockTags + `)>`), "\n\n"},
+	{lazyregexp.New(`<(?:title|section_header_level_\d|h\d)>(?:<loc_\d+>)*`), "\n\n## "},
+	{lazyregexp.New(`<(?:list_item|li)>(?:<loc_\d+>)*(?:[-•·] )?`), "\n- "},
+	{lazyregexp.New(`<checkbox_selected>(?:<loc_\d+>)*`), "\n\n☒ "},
+	{lazyregexp.New(`<checkbox_unselected>(?:<loc_\d+>)*`), "\n\n☐ "},
+	{lazyregexp.New(`\s*</t[dh]>\s*|</?(?:b|i|u|em|strong)>|\s*</?t(?:head|body)>\s*`), ""},
+	{lazyregexp.New(`<(?:[felux]cel|[cr]hed|srow)>|<t[dh]\b[^>]*>\s*`), "| "},
+	{lazyregexp.New(`\s*<tr\b[^>]*>\s*`), ""},
+	{lazyregexp.New(`<nl>|</tr>`), " |\n"},
+	{lazyregexp.New(`<br ?/?>`), " "},
+	{lazyregexp.New(`(?:<loc_\d+>)+|<(?:table|div|p) [^>]*>|</?(?:` + blockTags + `)>`), "\n\n"},
 
 	// A page shows no addresses behind its text, so these are invented.
-	{regexp.MustCompile(`!\[[^\[\]\n]*\]\([^()\n]*\)`), ""},
-	{regexp.MustCompile(`\[([^\[\]\n]*)\]\(\w+:[^()\n]*\)`), "$1"},
+	{lazyregexp.New(`!\[[^\[\]\n]*\]\([^()\n]*\)`), ""},
+	{lazyregexp.New(`\[([^\[\]\n]*)\]\(\w+:[^()\n]*\)`), "$1"},
 
-	{regexp.MustCompile(`(^|[^*])\*\*([^*\s][^*\n]*)\*\*`), "$1$2"},
-	{regexp.MustCompile(`\\([$%&_*#.])`), "$1"},
+	{lazyregexp.New(`(^|[^*])\*\*([^*\s][^*\n]*)\*\*`), "$1$2"},
+	{lazyregexp.New(`\\([$%&_*#.])`), "$1"},
 }
 
 const blockTags = `doctag|text|title|section_header_level_\d|page_(?:header|footer|break)|(?:un)?ordered_list|` +
 	`list_item|checkbox_\w+|otsl|caption|footnote|picture|logo|other|formula|code|table|div|p|h\d|[ou]l|li`
 
 var (
-	headingLine = regexp.MustCompile(`^(#{1,6}) +(.+)`)
-	listLine    = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)]) `)
-	ruleLine    = regexp.MustCompile(`^[|: ]*--[-|: ]*$`)
+	headingLine = lazyregexp.New(`^(#{1,6}) +(.+)`)
+	listLine    = lazyregexp.New(`^(?:[-*+•]|\d{1,3}[.)]) `)
+	ruleLine    = lazyregexp.New(`^[|: ]*--[-|: ]*$`)
 )
 
 // blocksOf returns the blocks of a reply, in the form that the PDF parser gives them.

@@ -1,14 +1,15 @@
 package pagetext
 
 import (
-	"regexp"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // word matches a number with its separators, a character of a script without spaces, or a run of letters.
-var word = regexp.MustCompile(`\d+(?:[.,]\d+)*|[\p{Han}\p{Hiragana}\p{Katakana}\p{Thai}]|[^\PL\p{Han}]+`)
+var word = lazyregexp.New(`\d+(?:[.,]\d+)*|[\p{Han}\p{Hiragana}\p{Katakana}\p{Thai}]|[^\PL\p{Han}]+`)
 
 func wordsOf(text string) []string {
 	return word.FindAllString(strings.ToLower(norm.NFKC.String(text)), -1)

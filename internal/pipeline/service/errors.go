@@ -10,11 +10,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // maxRetryAfter caps a server's Retry-After.
@@ -75,7 +75,7 @@ func (s Secret) GoString() string { return redacted }
 func (s Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
 // errorToken is what the type and the code of an error look like.
-var errorToken = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
+var errorToken = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 
 // maxMessageBytes limits the message of a [StatusError].
 const maxMessageBytes = 500
@@ -134,7 +134,7 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 
 // Most LLM services give these causes only in the message of an error.
 var (
-	contextOverflow = regexp.MustCompile(`(?i)` + strings.Join([]string{
+	contextOverflow = lazyregexp.New(`(?i)` + strings.Join([]string{
 		`context_length_exceeded|exceed_context_size`, // the codes of OpenAI and llama.cpp
 		`ContextWindowExceeded`,                       // LiteLLM
 		`maximum (?:context|model) length`,            // vLLM, DeepSeek, Mistral, OpenRouter
@@ -142,8 +142,8 @@ var (
 		`(?:prompt|input) (?:is )?too long`,    // Anthropic, Bedrock
 		`exceeds the maximum number of tokens`, // Gemini
 	}, "|"))
-	responsesAPI = regexp.MustCompile(`(?i)v1/responses|\bResponses API`)
-	modelWord    = regexp.MustCompile(`(?i)model|deployment`) // Azure calls its models deployments
+	responsesAPI = lazyregexp.New(`(?i)v1/responses|\bResponses API`)
+	modelWord    = lazyregexp.New(`(?i)model|deployment`) // Azure calls its models deployments
 )
 
 // StatusError is a response with a status other than 200.

@@ -1,8 +1,9 @@
 package service
 
 import (
-	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // keyFragment is the length of a part of a key that is not expected in ordinary words.
@@ -10,9 +11,9 @@ const keyFragment = 8
 
 var (
 	// word matches what lies between white space, quotes and brackets.
-	word = regexp.MustCompile("[^\\s\"'`<>(){}\\[\\]]+")
+	word = lazyregexp.New("[^\\s\"'`<>(){}\\[\\]]+")
 	// disguisedKey matches a key that is masked, such as sk-ab***yz, or encoded, such as in base64.
-	disguisedKey = regexp.MustCompile(`\*\*\*|[\w-](?:\.\.\.|…)\w|[A-Za-z0-9+=%]{24}`)
+	disguisedKey = lazyregexp.New(`\*\*\*|[\w-](?:\.\.\.|…)\w|[A-Za-z0-9+=%]{24}`)
 )
 
 // redact replaces each word of a service's text that has the key, a part of it, or what may be another form of it.

@@ -1,9 +1,9 @@
 package sheet
 
 import (
-	"regexp"
 	"slices"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -13,7 +13,7 @@ const monthName = `(?:jan(?:uary?|v|vier)?|f[eé][bv](?:r|ruary?|rier|rero)?|m[a
 	`ma[iy]o?|jui?n(?:e|io?)?|jui?l(?:y|io?|let)?|aug(?:ust)?|sept?(?:ember|i?embre)?|o[ck]t(?:ober|[ou]bre)?|` +
 	`nov(?:ember|i?embre)?|d[eéi][cz](?:ember|i?embre)?|ene(?:ro)?|ago(?:sto)?|août)\.?`
 
-var looseDay = regexp.MustCompile(`(?i)^(?:` +
+var looseDay = lazyregexp.New(`(?i)^(?:` +
 	`\d\d?\.?[ -]?` + monthName + `(?:[ -]?\d{1,4})?|` + // 3 Jan, 3. März 2026
 	monthName + ` \d\d?(?:,? \d{4})?|` + // Jan 3
 	`\d\d\.\d\d\.|[0-3]\d/[0-3]\d|` + // 03.01., 01/03

@@ -1,11 +1,11 @@
 package sheet
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -174,9 +174,9 @@ func isFullRow(texts [][]string, at int) bool {
 }
 
 var (
-	year = regexp.MustCompile(`^(1[5-9]|2[01])\d\d$`)
+	year = lazyregexp.New(`^(1[5-9]|2[01])\d\d$`)
 	// compactPeriod matches a month, week or day such as 202601.
-	compactPeriod = regexp.MustCompile(`^(19|20)\d\d[0-5]\d([0-3]\d)?$`)
+	compactPeriod = lazyregexp.New(`^(19|20)\d\d[0-5]\d([0-3]\d)?$`)
 )
 
 func isPeriod(text string) bool {
@@ -346,7 +346,7 @@ func usedWidth(cells []string) int {
 	return n
 }
 
-var remarkStart = regexp.MustCompile(`(?i)^(?:[*†©]|\x60{3}|(?:sources?|notes?|quelle|fuente)\s*:|\(\d+ rows?\b)`)
+var remarkStart = lazyregexp.New(`(?i)^(?:[*†©]|\x60{3}|(?:sources?|notes?|quelle|fuente)\s*:|\(\d+ rows?\b)`)
 
 // isSplitData reports whether a row with too many cells is data, and not a remark or total that commas have split.
 func isSplitData(r core.Row) bool {
@@ -377,7 +377,7 @@ func isTitle(r core.Row) bool {
 	return isMergedTitle(r.Cells) && !CellOf(r.Cell(at)).isNumber()
 }
 
-var pageMark = regexp.MustCompile(`(?i)\b(?:page|seite) \d|\bcont(?:inued|'d|\.)`)
+var pageMark = lazyregexp.New(`(?i)\b(?:page|seite) \d|\bcont(?:inued|'d|\.)`)
 
 // splitAtRepeatedHeaders divides a block where its header comes again after a total, or under a title of its own.
 // Otherwise that only marks a new page, or the next of several files that were joined.

@@ -1,11 +1,12 @@
 package sheet
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // A spreadsheet stores a date as a serial number, and exports that if the cell has lost its format. Only the name
@@ -18,7 +19,7 @@ var (
 	serialEpoch = time.Date(1899, time.December, 30, 0, 0, 0, 0, time.UTC)
 
 	// nameWord matches the words of order_date, orderDate and ORDER DATE.
-	nameWord  = regexp.MustCompile(`\p{Lu}?\p{Ll}+|\p{Lu}+|\p{Lo}+`)
+	nameWord  = lazyregexp.New(`\p{Lu}?\p{Ll}+|\p{Lu}+|\p{Lo}+`)
 	dateWords = wordSet("date datetime timestamp deadline birthday birthdate dob expiry datum fecha дата 日期 日付")
 	// loneDateWords name a date only by themselves, unlike in "amount due".
 	loneDateWords = wordSet(`day week month period time when due start end since until from to expires born created

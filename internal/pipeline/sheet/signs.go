@@ -2,10 +2,10 @@ package sheet
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -89,11 +89,11 @@ func (g *grid) isSparser(row int) bool {
 
 var (
 	// idPattern matches INV-101 and J7.
-	idPattern = regexp.MustCompile(`^#?\pL+[-_/]?\d[\w/-]*$`)
+	idPattern = lazyregexp.New(`^#?\pL+[-_/]?\d[\w/-]*$`)
 	// idName and dateName match the names of columns that have ids or dates, whatever their notation.
-	idName = regexp.MustCompile(
+	idName = lazyregexp.New(
 		`(?i)(?:^|\PL)(?:id|ref|reference)$|\pL (?:code|no\.?|nr\.?|#)$|^(?:account|konto|entry|voucher|beleg)$`)
-	dateName = regexp.MustCompile(`(?i)^(?:\pL+[ _])?date$|datum$`)
+	dateName = lazyregexp.New(`(?i)^(?:\pL+[ _])?date$|datum$`)
 
 	bookingWords = wordSet("debit credit dr cr payment soll haben zahlung débit crédit paiement debe haber pago")
 )

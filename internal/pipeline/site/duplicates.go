@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"context"
 	"net/url"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 // indexFile matches the end of a path that servers usually treat like the directory itself.
-var indexFile = regexp.MustCompile(`(?i)(/(index|default)\.(html?|php|aspx?)|\.html?|/)$`)
+var indexFile = lazyregexp.New(`(?i)(/(index|default)\.(html?|php|aspx?)|\.html?|/)$`)
 
 // isPreferred orders the URLs of one page: the shortest stands for all.
 func isPreferred(a, b string) bool { return len(a) < len(b) || len(a) == len(b) && a < b }
@@ -101,7 +101,7 @@ func (p htmlPage) covers(duplicate htmlPage) bool {
 }
 
 // trackingParameter matches query parameters that identify the visitor and not the page.
-var trackingParameter = regexp.MustCompile(
+var trackingParameter = lazyregexp.New(
 	`(?i)^(utm_\w+|fbclid|gclid|msclkid|mc_[ce]id|_ga|ref|(php|j)?sess(ion)?_?id|sid)(=|$)`,
 )
 

@@ -10,7 +10,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
@@ -28,12 +28,12 @@ const (
 
 // pageParameter matches a query parameter by which wikis, blogs and forums select a page. Other
 // parameters are not followed, because calendars, filters and page histories vary them without end.
-var pageParameter = regexp.MustCompile(
+var pageParameter = lazyregexp.New(
 	`(?i)^((title|id|p|n|t|f|page|name|slug|article|topic|post|doc|cat)(_?id)?=[^=]+|[^=]+)$`,
 )
 
 // specialPage matches the generated pages of MediaWiki.
-var specialPage = regexp.MustCompile(`(?i)^title=(special|spezial|sp%C3%A9cial|especial)(:|%3A)`)
+var specialPage = lazyregexp.New(`(?i)^title=(special|spezial|sp%C3%A9cial|especial)(:|%3A)`)
 
 // linkCrawl is the state of a crawl that follows links.
 type linkCrawl struct {

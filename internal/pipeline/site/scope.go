@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // extension matches a file extension, but not the .2 of /docs/v1.2.
-var extension = regexp.MustCompile(`\.[a-zA-Z][a-zA-Z0-9]{1,4}$`)
+var extension = lazyregexp.New(`\.[a-zA-Z][a-zA-Z0-9]{1,4}$`)
 
 // scope is the part of the web that belongs to a site: a host, and a folder on it.
 type scope struct {

@@ -7,11 +7,12 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 const (
@@ -22,12 +23,12 @@ const (
 )
 
 // loginPath matches the path of a typical login page.
-var loginPath = regexp.MustCompile(
+var loginPath = lazyregexp.New(
 	`(?i)[/_.-](log[_-]?[io]n|sign[_-]?(in|on)|sso|saml2?|o?auth2?|authorize|authenticate)(\.[a-z]+)?(/|;|$)`,
 )
 
 // loginTitle matches the title of a typical login page.
-var loginTitle = regexp.MustCompile(`(?i)^\s*(please )?(log|sign)[ -]?in( required)?\s*($|[|·–—-])`)
+var loginTitle = lazyregexp.New(`(?i)^\s*(please )?(log|sign)[ -]?in( required)?\s*($|[|·–—-])`)
 
 // Sample is a writer that keeps a page of up to [MaxSample] bytes, and discards a larger one.
 type Sample struct {

@@ -3,10 +3,10 @@ package tablequery
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/sheet"
@@ -41,7 +41,7 @@ func findPitfalls(s Statement, columns []*typedColumn) (out notes) {
 }
 
 // wordAfterNumber matches a cell that is a number and one word, such as a unit.
-var wordAfterNumber = regexp.MustCompile(`^(\D*)\d[\d.,]*( ?\pL+)\.?$`)
+var wordAfterNumber = lazyregexp.New(`^(\D*)\d[\d.,]*( ?\pL+)\.?$`)
 
 // warnOfUnits adds a warning if number() would drop letters that make the cells incomparable, as in 800K and 1.2M.
 func (c *typedColumn) warnOfUnits(out *notes) {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
@@ -161,7 +161,7 @@ func (e *engine) readResult(ctx context.Context, req Request, out *result) error
 }
 
 // driverDecoration matches what the driver adds to SQLite's messages.
-var driverDecoration = regexp.MustCompile(`^SQL logic error: | \(\d+\)$`)
+var driverDecoration = lazyregexp.New(`^SQL logic error: | \(\d+\)$`)
 
 func sqliteMessage(err error) string {
 	return strings.TrimRight(driverDecoration.ReplaceAllString(strings.ToValidUTF8(err.Error(), "?"), ""), ".?")

@@ -1,10 +1,10 @@
 package tablequery
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 )
 
@@ -31,7 +31,7 @@ const (
 	tokenString
 )
 
-var tokenPattern = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?(?:\*/|$)|'(?:[^']|'')*'|"(?:[^"]|"")*"|` +
+var tokenPattern = lazyregexp.New(`(?s)--[^\n]*|/\*.*?(?:\*/|$)|'(?:[^']|'')*'|"(?:[^"]|"")*"|` +
 	"`(?:[^`]|``)*`" + `|\[[^\]]*\]|[\w$\x{80}-\x{10ffff}]+|[<>!=]=|<>|\S`)
 
 // ParseStatement splits a query into tokens, as SQLite does.

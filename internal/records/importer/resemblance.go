@@ -3,11 +3,11 @@ package importer
 import (
 	"context"
 	"maps"
-	"regexp"
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/record"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -27,9 +27,9 @@ const (
 
 var (
 	// comparedWord skips the short words of grammar. In a script without spaces, each character is a word.
-	comparedWord = regexp.MustCompile(`\p{Lo}|[\p{Ll}\p{M}]{4,}`)
+	comparedWord = lazyregexp.New(`\p{Lo}|[\p{Ll}\p{M}]{4,}`)
 	// nameOfChanges matches the name of a file that says what it is.
-	nameOfChanges = regexp.MustCompile(`(?i)(^|\PL)(change[sd]?|update[sd]?|deltas?|diff|incremental|nightly)(\PL|$)`)
+	nameOfChanges = lazyregexp.New(`(?i)(^|\PL)(change[sd]?|update[sd]?|deltas?|diff|incremental|nightly)(\PL|$)`)
 )
 
 type wordSet map[string]bool

@@ -1,12 +1,12 @@
 package filter
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/domain/draftmark"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/search/analysis"
 )
 
@@ -68,7 +68,7 @@ func withoutZeroFraction(number string) string {
 
 // leftoverSyntax matches what releases up to 0.6.0 took for a part of a value in front matter: an anchor or a tag
 // before it, and after it a comment, an entry of a TOML table or a quoted key.
-var leftoverSyntax = regexp.MustCompile(`^[&!]\S+ |(?:\s+#|\s+\[+[\w.-]+\]|\s+[\w.-]+ ?=|\s+["'][^"']+["'] ?[:=]).*`)
+var leftoverSyntax = lazyregexp.New(`^[&!]\S+ |(?:\s+#|\s+\[+[\w.-]+\]|\s+[\w.-]+ ?=|\s+["'][^"']+["'] ?[:=]).*`)
 
 func withoutSyntax(value string) string {
 	return strings.Trim(leftoverSyntax.ReplaceAllString(value, ""), `"' `)

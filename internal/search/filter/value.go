@@ -2,11 +2,11 @@ package filter
 
 import (
 	"cmp"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 )
 
@@ -33,10 +33,10 @@ const (
 	formWords
 )
 
-var codeStart = regexp.MustCompile(`^(?:(?:19|20)\d\d(?:[-/ ]?[QWH]|[-/]|\d{4}[-_T])\d|\d+\.\d+\.\d)`)
+var codeStart = lazyregexp.New(`^(?:(?:19|20)\d\d(?:[-/ ]?[QWH]|[-/]|\d{4}[-_T])\d|\d+\.\d+\.\d)`)
 
 // quantity matches a number and one word for its unit.
-var quantity = regexp.MustCompile(`^(\d[\d.,]*)\+?[ -]?[\pL°][\pL²³/.]*$`)
+var quantity = lazyregexp.New(`^(\d[\d.,]*)\+?[ -]?[\pL°][\pL²³/.]*$`)
 
 // formOf returns the form of a text, and the number that it stands for, if any.
 func formOf(text string) (plain string, _ form) {

@@ -1,13 +1,13 @@
 package filter
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/search/analysis"
 )
@@ -62,7 +62,7 @@ func (m *metadataComparison) writtenDates() (readings []Node) {
 }
 
 // listSeparator matches what an import splits a cell at.
-var listSeparator = regexp.MustCompile(`\s*[,;|\n，、][\s,;|，、]*`)
+var listSeparator = lazyregexp.New(`\s*[,;|\n，、][\s,;|，、]*`)
 
 // splitKeys are the columns that an import splits into lists without being asked to.
 var splitKeys = []string{"tags", "labels", "keywords"}

@@ -3,10 +3,11 @@ package figures
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Almost any number follows from some pair in a large table. So operands must be in the statement itself, in earlier
@@ -32,16 +33,16 @@ const (
 	anyOperation = 1<<iota - 1
 )
 
-var operationWords = map[operations]*regexp.Regexp{
-	difference: regexp.MustCompile(
+var operationWords = map[operations]*lazyregexp.Regexp{
+	difference: lazyregexp.New(
 		`\b(?:chang|differ|[id][ne]creas|gr[eo]w|r[io]se|f[ae]ll|drop|declin|reduc|more|less|fewer|higher|lower|longer|shorter|up\b|down\b|remain|stieg|sank|mehr|weniger)`,
 	),
-	sum:  regexp.MustCompile(`\b(?:total|sum|together|combined|altogether|both|insgesamt|zusammen)`),
-	mean: regexp.MustCompile(`\b(?:average|mean|durchschnitt|moyenne|promedio)`),
-	ratio: regexp.MustCompile(
+	sum:  lazyregexp.New(`\b(?:total|sum|together|combined|altogether|both|insgesamt|zusammen)`),
+	mean: lazyregexp.New(`\b(?:average|mean|durchschnitt|moyenne|promedio)`),
+	ratio: lazyregexp.New(
 		`\b(?:ratio|proportion|share|percentage|fraction|margin|times|per|each|anteil)\b|(?:%|percent) of`,
 	),
-	product: regexp.MustCompile(`\b(?:in total|times|insgesamt)\b|×`),
+	product: lazyregexp.New(`\b(?:in total|times|insgesamt)\b|×`),
 }
 
 // group is a set of operands that may be combined. Their values have signs.

@@ -1,10 +1,11 @@
 package figures
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // date is a calendar date. A part that is 0 was not stated.
@@ -46,18 +47,18 @@ var dateForms = func() (forms []dateForm) {
 		{`\bMONTH DAY\b`, "md"},
 		{`\bDAY\.? (?:of |de )?MONTH`, "dm"},
 	} {
-		forms = append(forms, dateForm{regexp.MustCompile(`(?i)` + parts.Replace(f[0])), strings.Fields(f[1])})
+		forms = append(forms, dateForm{lazyregexp.New(`(?i)` + parts.Replace(f[0])), strings.Fields(f[1])})
 	}
 	return forms
 }()
 
 type dateForm struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	orders  []string
 }
 
 // mayHaveDate spares most texts the patterns.
-var mayHaveDate = regexp.MustCompile(
+var mayHaveDate = lazyregexp.New(
 	`\d[-/.年]\d\d?[-/.月]\d|jan|ene|f[eé][bv]|m[aä][riy]|a[pvb]r|ju[nli]|aug|aoû|ago|sep|o[ck]t|nov|d[eéi][cz]`,
 )
 

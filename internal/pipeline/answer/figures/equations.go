@@ -2,9 +2,10 @@ package figures
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // A calculation of several steps cannot be guessed, because almost any number would follow from a passage. If it is
@@ -17,11 +18,11 @@ const (
 )
 
 var (
-	equalsSign = regexp.MustCompile(`[=≈]`)
-	operator   = regexp.MustCompile(`[-+×/()]`)
-	hyphen     = regexp.MustCompile(`(\pL)-(\pL)`)
+	equalsSign = lazyregexp.New(`[=≈]`)
+	operator   = lazyregexp.New(`[-+×/()]`)
+	hyphen     = lazyregexp.New(`(\pL)-(\pL)`)
 	// timesSign is read before normalize, which takes an asterisk for emphasis.
-	timesSign = regexp.MustCompile(`([\d)%])\*([\d($€£])|(\S) [*x·] (\S)`)
+	timesSign = lazyregexp.New(`([\d)%])\*([\d($€£])|(\S) [*x·] (\S)`)
 	signs     = strings.NewReplacer("÷", "/", "–", "-", `\times`, "×", `\cdot`, "×", `\div`, "/")
 )
 

@@ -5,13 +5,13 @@
 package figures
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Limits that bound the time of a check, and its result.
@@ -37,12 +37,12 @@ type row struct {
 }
 
 var (
-	sentenceEnd = regexp.MustCompile(`([\p{Ll}\d)%][.!?]) +(\p{Lu}\p{Ll}*[ ,]+\D)`)
+	sentenceEnd = lazyregexp.New(`([\p{Ll}\d)%][.!?]) +(\p{Lu}\p{Ll}*[ ,]+\D)`)
 	// scaleNotes find a scale that is stated for a whole table.
-	scaleNotes = map[float64]*regexp.Regexp{
-		1e3: regexp.MustCompile(`thousands|in thousand|[$€£'’‘(] ?000|000'?s|[$€£]k\b|\b(?:teur|tsd)`),
-		1e6: regexp.MustCompile(`millions|[^\d ] ?(?:million|mio)|[$€£] ?['’]?m[nm]?\b`),
-		1e9: regexp.MustCompile(`billions|[^\d ] ?(?:billion|mrd)|[$€£] ?bn?\b`),
+	scaleNotes = map[float64]*lazyregexp.Regexp{
+		1e3: lazyregexp.New(`thousands|in thousand|[$€£'’‘(] ?000|000'?s|[$€£]k\b|\b(?:teur|tsd)`),
+		1e6: lazyregexp.New(`millions|[^\d ] ?(?:million|mio)|[$€£] ?['’]?m[nm]?\b`),
+		1e9: lazyregexp.New(`billions|[^\d ] ?(?:billion|mrd)|[$€£] ?bn?\b`),
 	}
 )
 
@@ -109,20 +109,20 @@ type Row struct {
 }
 
 var (
-	spacedDigits = regexp.MustCompile(`\d \d`)
+	spacedDigits = lazyregexp.New(`\d \d`)
 	// numbering matches the numbers of list items and passages, and the indexes and exponents of variables.
-	numbering = regexp.MustCompile(`(?im)^[\s#>]*\d{1,2}[.)](?:\s|$)|\bpassages? \d+|\pL(?:[_^]\{?\d\}?)+\b`)
+	numbering = lazyregexp.New(`(?im)^[\s#>]*\d{1,2}[.)](?:\s|$)|\bpassages? \d+|\pL(?:[_^]\{?\d\}?)+\b`)
 	// pageNumber matches references to pages and slides, which say where a passage is and not what it says.
 	// Only a plural introduces a list: in "on page 3, 250 people", 250 is a claim.
-	pageNumber = regexp.MustCompile(`(?i)(?:` + strings.Join([]string{
+	pageNumber = lazyregexp.New(`(?i)(?:` + strings.Join([]string{
 		`\b(?:(?:pages|slides|seiten|folien|páginas|pagine) |pp\. ?)\d+(?:(?: ?[-–] ?|, | (?:and|to|und|bis|et|à|y|e) )\d+)*`,
 		`(?:\b(?:page|slide|seite|folie|p[áa]gina) |(?:^|[ (])(?:p|(?-i:S)|p[áa]g|blz)\. ?)\d+(?:[-–]\d+)?`,
 		`第 ?\d+ ?[页頁]|\d+ ?ページ目`,
 	}, "|") + `)([.,]\d| ?%)?`)
-	code      = regexp.MustCompile("(?s)```.*?```|`[^`]*`")
-	quotation = regexp.MustCompile(`\B"([^"\n]+)"|„([^“”\n]+)[“”]|“([^”\n]+)”|«([^»\n]+)»|「([^」\n]+)」`)
-	omission  = regexp.MustCompile(`\.\.\.|\[[^\]]*\]`)
-	hedge     = regexp.MustCompile(
+	code      = lazyregexp.New("(?s)```.*?```|`[^`]*`")
+	quotation = lazyregexp.New(`\B"([^"\n]+)"|„([^“”\n]+)[“”]|“([^”\n]+)”|«([^»\n]+)»|「([^」\n]+)」`)
+	omission  = lazyregexp.New(`\.\.\.|\[[^\]]*\]`)
+	hedge     = lazyregexp.New(
 		`(?i)(?:\b(?:about|around|roughly|approx\w*\.?|nearly|almost|some|over|under|than|circa|ca\.|etwa|rund|knapp|environ|unos)|[~≈]) ?$`,
 	)
 )

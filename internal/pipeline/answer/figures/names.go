@@ -1,14 +1,15 @@
 package figures
 
 import (
-	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 var (
-	compactDate  = regexp.MustCompile(`(^|\D)((?:19|20)\d\d)([01]\d)([0-3]\d)(?:\d{4}|\d{6})?(\D|$)`)
-	yearAndMonth = regexp.MustCompile(`(?:^|\D)((?:19|20)\d\d)-(0[1-9]|1[0-2])(?:\D|$)`)
-	letterDigit  = regexp.MustCompile(`(\pL)(\d)|(\d)(\pL{3})`)
+	compactDate  = lazyregexp.New(`(^|\D)((?:19|20)\d\d)([01]\d)([0-3]\d)(?:\d{4}|\d{6})?(\D|$)`)
+	yearAndMonth = lazyregexp.New(`(?:^|\D)((?:19|20)\d\d)-(0[1-9]|1[0-2])(?:\D|$)`)
+	letterDigit  = lazyregexp.New(`(\pL)(\d)|(\d)(\pL{3})`)
 )
 
 // AddName adds the dates in the name of the passage's document, such as minutes_20240310.md,

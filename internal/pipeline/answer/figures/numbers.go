@@ -3,7 +3,6 @@ package figures
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // figure is a number or a date as it was written, with each way to read it. One without a reading, such as the version
@@ -36,18 +37,18 @@ type amount struct {
 const digits = "0123456789"
 
 var (
-	token = regexp.MustCompile(
+	token = lazyregexp.New(
 		`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|` +
 			`(?i:[ap]\.m\.|(?:per cento?|pour cent|por ci?ento)\b)|\p{Latin}+|` + hanNumber + `|` + hanUnits,
 	)
 	// notations say how numbers are grouped, and what their decimal separator is.
 	notations = []struct {
-		pattern *regexp.Regexp
+		pattern *lazyregexp.Regexp
 		plain   *strings.Replacer
 	}{
-		{regexp.MustCompile(`^(?:\d*|[1-9]\d{0,2}(?:,\d\d)*(?:[, '’]\d{3})+)(?:\.\d+)?$`), strings.NewReplacer(",", "",
+		{lazyregexp.New(`^(?:\d*|[1-9]\d{0,2}(?:,\d\d)*(?:[, '’]\d{3})+)(?:\.\d+)?$`), strings.NewReplacer(",", "",
 			" ", "", "'", "", "’", "")},
-		{regexp.MustCompile(`^(?:\d+|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d+)?$`), strings.NewReplacer(".", "", " ",
+		{lazyregexp.New(`^(?:\d+|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d+)?$`), strings.NewReplacer(".", "", " ",
 			"", ",", ".")},
 	}
 	markup = strings.NewReplacer("*", "", `\`, "", "{,}", ",", "−", "-", "٫", ".", "٬", ",")

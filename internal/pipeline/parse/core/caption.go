@@ -1,10 +1,11 @@
 package core
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // figureWords are the words for a figure that captions begin with, in the languages that Granary detects.
@@ -15,7 +16,7 @@ const figureWords = `fig(?:ure|ura|uur|ur)?|abb(?:ildung)?|bild|afb(?:eelding)?|
 	`εικόνα|σχήμα|(?:ال)?شكل|شکل|איור|תרשים|चित्र|(?:รูป|ภาพ)(?:ที่)?|图表?|圖表?|図表?|그림`
 
 // captionLabel matches "Figure 3", "Abb. 2.1", "FIG. A-4b", "Figure IV" and "图3", and the Hungarian "3. ábra".
-var captionLabel = regexp.MustCompile(
+var captionLabel = lazyregexp.New(
 	`^[*_\[<【]{0,3}(?:(?i:(?:supplementary |appendix )?(?:` + figureWords + `))\.?[ \x{A0}]{0,2}` +
 		`(?:(?:[A-Z]{1,2}[-.]?)?\p{Nd}{1,3}(?:[-.–‑]\p{Nd}{1,3}){0,3}[a-zA-Z]?|[IVX]{1,5}\b)|\d{1,3}\. ábra)`,
 )

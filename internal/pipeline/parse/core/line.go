@@ -1,11 +1,11 @@
 package core
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -77,8 +77,8 @@ func (l *Line) Linked() LinkedText { return LinkedText{l.String(), l.links} }
 
 var (
 	// scriptBase matches the end of a number or word. Short words are units or symbols, as in m2.
-	scriptBase = regexp.MustCompile(`(\d[.,)%]?|\pL{4}[.,)]?)$`)
-	scriptText = regexp.MustCompile(`^([-−–+]?\d|[-−–+]$|[nkx]$)`)
+	scriptBase = lazyregexp.New(`(\d[.,)%]?|\pL{4}[.,)]?)$`)
+	scriptText = lazyregexp.New(`^([-−–+]?\d|[-−–+]$|[nkx]$)`)
 )
 
 // separator returns the text to insert before a run that follows the previous one without white space.

@@ -1,21 +1,22 @@
 package core
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Financial statements in HTML and office files are laid out for visual alignment. Currency signs and closing
 // parentheses have columns of their own, and the header takes several rows.
 
 var (
-	currencyCell = regexp.MustCompile(`^\(?(US|[A-Z])?\p{Sc}\(?$|^\($`)
-	suffixCell   = regexp.MustCompile(`^(\)|%|\) ?%|% ?\))$`)
-	unitCell     = regexp.MustCompile(
+	currencyCell = lazyregexp.New(`^\(?(US|[A-Z])?\p{Sc}\(?$|^\($`)
+	suffixCell   = lazyregexp.New(`^(\)|%|\) ?%|% ?\))$`)
+	unitCell     = lazyregexp.New(
 		`^[(\[]?(in )?([TMk]?(EUR|USD|GBP|CHF|JPY|\p{Sc})( ?['’]?000| ?m| ?bn)?|%|[km]?g|t|[kcm]?m[²³23]?|[kM]?Wh?|[hl]|min|°[CF])[)\]]?$`,
 	)
-	unitNote = regexp.MustCompile(
+	unitNote = lazyregexp.New(
 		`(?i)\bin (\S{1,4} )?(thousands|millions|billions|percent|mio\b|mrd\b|tsd\b|tausend|millionen|[tmk]eur\b|[km]?usd\b|eur\b)|` +
 			`\ben (milliers|millions|miles|millones)|\p{Sc} ?(['’]?000s?\b|m\b|mn\b|bn\b|millions?\)|thousands?\))`,
 	)

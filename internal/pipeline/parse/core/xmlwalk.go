@@ -5,9 +5,9 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -21,7 +21,7 @@ func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
 		return w, nil
 	}
 	entities := map[string]string{}
-	for _, m := range regexp.MustCompile(`<!ENTITY\s+([^\s%]+)\s+(?:"([^"]*)"|'([^']*)'|SYSTEM|PUBLIC)`).FindAllStringSubmatch(head, -1) {
+	for _, m := range lazyregexp.New(`<!ENTITY\s+([^\s%]+)\s+(?:"([^"]*)"|'([^']*)'|SYSTEM|PUBLIC)`).FindAllStringSubmatch(head, -1) {
 		entities[m[1]] = cmp.Or(xmlEntityText(m[2]+m[3]), "&"+m[1]+";")
 	}
 	size := 0

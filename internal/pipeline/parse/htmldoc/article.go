@@ -1,12 +1,13 @@
 package htmldoc
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Main-content extraction applies only to pages whose markup says that they are articles: the content of
@@ -23,9 +24,9 @@ const (
 )
 
 var (
-	articleSchema = regexp.MustCompile(`(Article|BlogPosting)"`)
+	articleSchema = lazyregexp.New(`(Article|BlogPosting)"`)
 	otherSchemas  = []string{`DiscussionForumPosting"`, `QAPage"`, `CollectionPage"`, `ProductGroup"`, `JobPosting"`}
-	forumEngine   = regexp.MustCompile(`discourse|vbulletin|phpbb|xenforo|mybb|nodebb|flarum|invision|bbpress`)
+	forumEngine   = lazyregexp.New(`discourse|vbulletin|phpbb|xenforo|mybb|nodebb|flarum|invision|bbpress`)
 )
 
 // articleEvidenceOf reads Open Graph, schema.org, class names and the page's structure.
@@ -83,10 +84,10 @@ type templateSigns struct {
 }
 
 var (
-	bodyClass = regexp.MustCompile(
+	bodyClass = lazyregexp.New(
 		`(?i)(^| )((entry|post|article|story)(-|__?)?(content|body|text)|e-content)( |$)`,
 	)
-	otherPageClass = regexp.MustCompile(`(^| )(page|home|archive)( |$)|product|forum|topic`)
+	otherPageClass = lazyregexp.New(`(^| )(page|home|archive)( |$)|product|forum|topic`)
 )
 
 func (s *templateSigns) note(n *html.Node) {

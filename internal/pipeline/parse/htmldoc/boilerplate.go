@@ -1,13 +1,14 @@
 package htmldoc
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // boilerplateKind classifies an element of an article page by its tag, role, id and classes.
@@ -69,7 +70,7 @@ func isSection(n *html.Node) bool {
 }
 
 // numberedCaption matches captions that the text can refer to, such as "Figure 3".
-var numberedCaption = regexp.MustCompile(`^\pL{1,12}\.? ?\d{1,3}\b`)
+var numberedCaption = lazyregexp.New(`^\pL{1,12}\.? ?\d{1,3}\b`)
 
 // isPhotoCaption reports whether n is the unnumbered caption of a picture.
 func isPhotoCaption(n *html.Node) bool {

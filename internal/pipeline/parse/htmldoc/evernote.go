@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -30,7 +30,7 @@ type evernoteNote struct {
 	} `xml:"resource"`
 }
 
-var evernoteElement = regexp.MustCompile(`<en-todo\b[^<>]*>|<en-crypt\b[^<>]*>[^<]*`)
+var evernoteElement = lazyregexp.New(`<en-todo\b[^<>]*>|<en-crypt\b[^<>]*>[^<]*`)
 
 // ParseEvernote reads an Evernote export. Each note is a section under its title.
 func ParseEvernote(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {

@@ -1,12 +1,12 @@
 package htmldoc
 
 import (
-	"regexp"
 	"slices"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -19,7 +19,7 @@ const maxShellText = 400
 const maxPlaceholder = 120
 
 // placeholder matches what a page shows until its scripts have run.
-var placeholder = regexp.MustCompile(
+var placeholder = lazyregexp.New(
 	`(?im)^(loading|please wait|wird geladen|chargement|cargando)(\.?$|\b[^.!]{0,30}(\.\.\.|…))|` +
 		`\b(enable|requires?|needs?|without|turn on|activ\w+) javascript|javascript (is |must be |to be )?(required|disabled|enabled|aktiv)`,
 )

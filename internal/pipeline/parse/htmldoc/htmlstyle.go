@@ -2,12 +2,12 @@ package htmldoc
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -15,7 +15,7 @@ import (
 // form ".class" or "tag.class". Other selectors are ignored.
 type classStyles map[string]core.RunStyle
 
-var cssComment = regexp.MustCompile(`(?s)/\*.*?\*/|<!--|-->`)
+var cssComment = lazyregexp.New(`(?s)/\*.*?\*/|<!--|-->`)
 
 func (c classStyles) read(css string) {
 	for rule := range strings.SplitSeq(cssComment.ReplaceAllString(css, ""), "}") {

@@ -3,13 +3,13 @@ package htmldoc
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -84,7 +84,7 @@ func meaningOfLabel(label string) string {
 }
 
 // crossName matches "x" and "no" only as the name of an icon: they are also parts of layout classes.
-var crossName = regexp.MustCompile(`(?i)(^| )((bi|fa|icon|lucide|feather|octicon)-(x|no)([ .-]|$)|(x|no)\.[a-z]{3}$)`)
+var crossName = lazyregexp.New(`(?i)(^| )((bi|fa|icon|lucide|feather|octicon)-(x|no)([ .-]|$)|(x|no)\.[a-z]{3}$)`)
 
 // meaningOfName reads the names that icon sets give to check marks and crosses.
 func meaningOfName(names string) (meaning string) {

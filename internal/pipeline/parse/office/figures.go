@@ -3,11 +3,11 @@ package office
 import (
 	"encoding/xml"
 	"image"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -20,7 +20,7 @@ const (
 )
 
 // tableCaption matches the caption of a table, which has the same style as that of a figure.
-var tableCaption = regexp.MustCompile(`^(?i:tab|tau|табл|πίνακ|表|표|جدول)`)
+var tableCaption = lazyregexp.New(`^(?i:tab|tau|табл|πίνακ|表|표|جدول)`)
 
 // extentOf returns the size that an element with the attributes cx and cy gives, in CSS pixels.
 func extentOf(cx, cy string) image.Point {

@@ -1,8 +1,7 @@
 package office
 
 import (
-	"regexp"
-
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -15,8 +14,8 @@ const (
 )
 
 var (
-	hyperlinkField = regexp.MustCompile(`^\s*(?i:HYPERLINK)\s+(?:"([^"]*)"|([^\s"\\]+))`)
-	locationSwitch = regexp.MustCompile(`\\l\s+"([^"]*)"`)
+	hyperlinkField = lazyregexp.New(`^\s*(?i:HYPERLINK)\s+(?:"([^"]*)"|([^\s"\\]+))`)
+	locationSwitch = lazyregexp.New(`\\l\s+"([^"]*)"`)
 )
 
 // fieldURL returns the address in the instruction of a HYPERLINK field, or "" for any other field.

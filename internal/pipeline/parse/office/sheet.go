@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
@@ -26,7 +26,7 @@ type workbook struct {
 	fonts    []core.RunStyle
 	formats  map[int]numberFormat // cache of parsed formats
 	slots    int                  // cells laid out so far, empty ones too
-	margins  *regexp.Regexp
+	margins  *lazyregexp.Regexp
 
 	cells     []sheetCell // of the open sheet
 	merges    []cellRange
@@ -209,7 +209,7 @@ func (w *workbook) comment(row, column int, author, text string) error {
 // addHeaderFooter buffers a page header or footer, without its codes for fonts and fields.
 func (w *workbook) addHeaderFooter(code string) error {
 	if w.margins == nil {
-		w.margins = regexp.MustCompile(`&("[^"]*"|K[0-9A-Fa-f+-]{6}|[0-9]+|[A-Za-z&+])`)
+		w.margins = lazyregexp.New(`&("[^"]*"|K[0-9A-Fa-f+-]{6}|[0-9]+|[A-Za-z&+])`)
 	}
 	text := core.Collapse(w.margins.ReplaceAllStringFunc(code, func(c string) string {
 		return map[string]string{"&&": "&", "&L": " ", "&C": " ", "&R": " "}[c]

@@ -2,10 +2,10 @@ package office
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -77,7 +77,7 @@ func isAmount(c core.Cell) bool {
 	return isNumber || c.Value != ""
 }
 
-var sumFormula = regexp.MustCompile(`(?i)^[=+]*(?:SUM\(|SUBTOTAL\((?:10)?9, ?)([$A-Z0-9]+:[$A-Z0-9]+)\)$`)
+var sumFormula = lazyregexp.New(`(?i)^[=+]*(?:SUM\(|SUBTOTAL\((?:10)?9, ?)([$A-Z0-9]+:[$A-Z0-9]+)\)$`)
 
 // sumsColumn reports whether a formula only adds up several rows of a column. A running balance adds up another
 // column than its own.

@@ -3,9 +3,9 @@ package office
 import (
 	"encoding/xml"
 	"path"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -17,9 +17,9 @@ const (
 
 var (
 	// hyperlinkFormula matches a call of HYPERLINK with a literal address.
-	hyperlinkFormula = regexp.MustCompile(`^HYPERLINK\(\s*"([^"]*)"\s*[,)]`)
+	hyperlinkFormula = lazyregexp.New(`^HYPERLINK\(\s*"([^"]*)"\s*[,)]`)
 	// webAddress excludes links to local files, which would reveal paths and which no reader can open.
-	webAddress = regexp.MustCompile(`(?i)^(https?://|mailto:)[^\p{Cc}]+$`)
+	webAddress = lazyregexp.New(`(?i)^(https?://|mailto:)[^\p{Cc}]+$`)
 )
 
 // hyperlink is a hyperlink element of a sheet.

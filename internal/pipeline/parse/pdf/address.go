@@ -2,10 +2,10 @@ package pdf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/pdf/tables"
 )
 
@@ -18,30 +18,30 @@ const (
 
 var (
 	// postalLine matches a town with its postal code, as written in Europe, North America and Australia.
-	postalLine = regexp.MustCompile(
+	postalLine = lazyregexp.New(
 		`^([A-Z]{1,2}-)?(\d{5}|[1-9]\d{3}( ?[A-Z]{2})?|\d\d-\d{3}|\d{3} \d\d|\d{4}-\d{3}) \p{Lu}\pL+|` +
 			`\b([A-Z]{1,2}\d[A-Z\d]? \d[A-Z]{2}|[A-Z]\d[A-Z] \d[A-Z]\d)$|\pL,? \p{Lu}\pL+\.?,? \d{5}(-\d{4})?$|\b(NSW|VIC|QLD|WA|SA|TAS|ACT|NT) \d{4}$`,
 	)
 	// townAndCode matches any other name with a number, such as "Pune 411001". That is an address only below
 	// a street.
-	townAndCode = regexp.MustCompile(`^(\p{Lu}[\pL .,'’-]+ )?(\d{4,7}|\d{3}[ -]\d{3,4})(,? \p{Lu}[\pL .'’-]+)?$`)
-	endsInYear  = regexp.MustCompile(`\b(19|20)\d\d$`)
+	townAndCode = lazyregexp.New(`^(\p{Lu}[\pL .,'’-]+ )?(\d{4,7}|\d{3}[ -]\d{3,4})(,? \p{Lu}[\pL .'’-]+)?$`)
+	endsInYear  = lazyregexp.New(`\b(19|20)\d\d$`)
 	// streetLine matches a house number before a name, a street's name in the languages that put the number
 	// last, and a post office box.
-	streetLine = regexp.MustCompile(
+	streetLine = lazyregexp.New(
 		`^\d{1,5}\pL?([/-]\d+)?,? \p{Lu}\pL|` +
 			`(?i:(straße|strasse|str\.|weg|platz|gasse|allee|laan|straat|gatan|vägen|vej|gade|veien|katu) \d)|` +
 			`(?i:^(\d+,? )?(rue|avenue|boulevard|via|piazza|calle|avenida|rua|ul\.) \pL)|` +
 			`(?i:\b(p\.? ?o\.? box|postfach|postbus) \d)`,
 	)
 	// addressLabel matches the usual captions of the addresses on an invoice or a delivery note.
-	addressLabel = regexp.MustCompile(
+	addressLabel = lazyregexp.New(
 		`^(?i)(from|to|(bill|ship|sold|deliver|invoice|remit)(ed|ped)?[ -](to|from)|\pL* ?(address|adresse|anschrift)|` +
 			`supplier|vendor|seller|buyer|customer|shipper|consignee|sender|recipient):?$`,
 	)
-	startsWithPrice = regexp.MustCompile(`^\p{Sc} ?\d`)
-	totalLine       = regexp.MustCompile(`^(?i:sub)?[Tt]otal($|:| \p{Ll})`)
-	labeledValue    = regexp.MustCompile(`\pL: \S`)
+	startsWithPrice = lazyregexp.New(`^\p{Sc} ?\d`)
+	totalLine       = lazyregexp.New(`^(?i:sub)?[Tt]otal($|:| \p{Ll})`)
+	labeledValue    = lazyregexp.New(`\pL: \S`)
 )
 
 // column lists the indexes of a column's fragments, from top to bottom.

@@ -1,9 +1,10 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 const (
@@ -14,8 +15,8 @@ const (
 )
 
 var (
-	abstractLabel = regexp.MustCompile(`^(?i:abstract|zusammenfassung|résumé|resumen|resumo|аннотация) ?($|[.:—–-])`)
-	nameSeparator = regexp.MustCompile(`[,;&·]|\b(and|und|et)\b`)
+	abstractLabel = lazyregexp.New(`^(?i:abstract|zusammenfassung|résumé|resumen|resumo|аннотация) ?($|[.:—–-])`)
+	nameSeparator = lazyregexp.New(`[,;&·]|\b(and|und|et)\b`)
 )
 
 // markAuthors keeps the names between a paper's title and its abstract from becoming headings. Elsewhere, a name

@@ -1,10 +1,11 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Gaps between the words of a line, in ems.
@@ -198,7 +199,7 @@ const (
 	maxLeaderGap = 1.8
 )
 
-var leader = regexp.MustCompile(`[.…]{5,}|…{2,}\.*`)
+var leader = lazyregexp.New(`[.…]{5,}|…{2,}\.*`)
 
 // cutAtLeaders removes dot leaders, and returns the groups of words between them.
 func cutAtLeaders(words []pdfCell, size float32) (parts [][]pdfCell) {

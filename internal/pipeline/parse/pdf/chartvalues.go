@@ -1,10 +1,11 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // takeChartValues makes labels of the table in line i, which lies on a chart, if it is only the chart's numbers.
@@ -73,4 +74,4 @@ func (t *pdfTable) hasOnlyStrayValues() bool {
 	return (isSparse || isBare) && 3*namedRows < len(t.rows)
 }
 
-var year = regexp.MustCompile(`^(19|20)\d\d\b`)
+var year = lazyregexp.New(`^(19|20)\d\d\b`)

@@ -2,10 +2,10 @@ package pdf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -150,7 +150,7 @@ func (p *figurePage) roleOf(i int) lineRole {
 	return roleLabel
 }
 
-var panelLabel = regexp.MustCompile(`^\(?[a-h]\) `)
+var panelLabel = lazyregexp.New(`^\(?[a-h]\) `)
 
 // isInPanelCaption reports whether line i is part of a caption such as "(a) Before", directly below a shape.
 func (p *figurePage) isInPanelCaption(i int) bool {

@@ -1,11 +1,12 @@
 package pdf
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/klippa-app/go-pdfium/requests"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // pdfFont is a typeface in one style.
@@ -16,7 +17,7 @@ type pdfFont struct {
 
 // boldName matches the names of bold fonts. "-Medi" is the bold face of the Nimbus fonts, unlike "-Medium". The
 // abbreviations are those of TeX, of Linux Libertine and of typesetters.
-var boldName = regexp.MustCompile(
+var boldName = lazyregexp.New(
 	`(?i:bold|black|heavy|demi|-medi($|[^u])|cm(ss)?bx|sf[bs]x)|^Lin\w+[TO][BZ]I?$|[-.]B(I?$|d)`,
 )
 

@@ -1,20 +1,21 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // maxFootnoteSize is relative to the body's font.
 const maxFootnoteSize = 0.93
 
 var (
-	footnoteStart = regexp.MustCompile(`^(\^?\(?\d{1,3}\)?[ .\pL]|[*†‡¹²³⁴⁵⁶⁷⁸⁹])`)
+	footnoteStart = lazyregexp.New(`^(\^?\(?\d{1,3}\)?[ .\pL]|[*†‡¹²³⁴⁵⁶⁷⁸⁹])`)
 	// sentenceEnd matches the last word of a sentence, with its footnote mark. Abbreviations are too short to
 	// match.
-	sentenceEnd  = regexp.MustCompile(`(([\pL\d]{3}|\))[.!?]["'”’)]*(\^\d+|\d{1,2})?( |$))|[.!?:]["'”’)]*$|[。！？]`)
-	footnoteMark = regexp.MustCompile(`[\^ ]?\d{1,3}$`)
+	sentenceEnd  = lazyregexp.New(`(([\pL\d]{3}|\))[.!?]["'”’)]*(\^\d+|\d{1,2})?( |$))|[.!?:]["'”’)]*$|[。！？]`)
+	footnoteMark = lazyregexp.New(`[\^ ]?\d{1,3}$`)
 )
 
 // finishSentence completes a sentence that the footnotes of page or a header of the next page interrupt, by moving

@@ -2,7 +2,6 @@ package pdf
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/klippa-app/go-pdfium/requests"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // A font without a ToUnicode map still names its glyphs, in the Differences of its encoding. pdfium knows the names
@@ -138,9 +139,9 @@ func (d *pdfDoc) exportPage(index int) []byte {
 
 // These match what pdfium writes, which sorts the keys of a dictionary.
 var (
-	fontEncoding    = regexp.MustCompile(`^/([^/]+)/Encoding(?: (\d+) 0 R|(<<[^>]*))`)
-	differences     = regexp.MustCompile(`/Differences(?: (\d+) 0 R|(\[[^\]]*))`)
-	differenceToken = regexp.MustCompile(`/[^/\s\]]*|\d+`)
+	fontEncoding    = lazyregexp.New(`^/([^/]+)/Encoding(?: (\d+) 0 R|(<<[^>]*))`)
+	differences     = lazyregexp.New(`/Differences(?: (\d+) 0 R|(\[[^\]]*))`)
+	differenceToken = lazyregexp.New(`/[^/\s\]]*|\d+`)
 )
 
 // exportedObjects has the objects of an exported page by their numbers, without the data of streams.

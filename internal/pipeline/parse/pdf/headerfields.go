@@ -2,9 +2,10 @@ package pdf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // A running header often has fields, of which only some repeat: the book's title on the left, and the current
@@ -21,10 +22,10 @@ const (
 )
 
 var (
-	fieldSeparator = regexp.MustCompile(` [|·•] `)
+	fieldSeparator = lazyregexp.New(` [|·•] `)
 	// batesNumber matches the serial number that is stamped on each page of legal and archived documents.
-	batesNumber = regexp.MustCompile(`^([A-Z][A-Z_ .-]{0,20})?0\d{4,}$|^[A-Z][A-Z_.-]{1,20}\d{6,}$`)
-	amount      = regexp.MustCompile(`^[-(]?(\p{Sc} ?|[A-Z]{3} )?(0|[1-9]\d*)([.,' ]\d+)* ?(\p{Sc}|%|\pL{1,3})?\)?$`)
+	batesNumber = lazyregexp.New(`^([A-Z][A-Z_ .-]{0,20})?0\d{4,}$|^[A-Z][A-Z_.-]{1,20}\d{6,}$`)
+	amount      = lazyregexp.New(`^[-(]?(\p{Sc} ?|[A-Z]{3} )?(0|[1-9]\d*)([.,' ]\d+)* ?(\p{Sc}|%|\pL{1,3})?\)?$`)
 )
 
 // fieldsOf splits a line at wide gaps and at separators such as "|". The fields of one cell have its position.
@@ -82,11 +83,11 @@ func isLabelOf(label, value *pdfLine, size float32) bool {
 
 var (
 	// price matches an amount with a currency, or one that ends a labeled line.
-	price = regexp.MustCompile(
+	price = lazyregexp.New(
 		`\p{Sc} ?\d|\d ?\p{Sc}|\d[.,]\d\d [A-Z]{3}\b|` +
 			`(\b[A-Z]{3}|:|(?i:total|sum|balance|due)\pL*) -?[\d.,' ]*\d[.,]\d\d$`,
 	)
-	leadingLabel = regexp.MustCompile(`^\pL[\pL .#]{0,24}:`)
+	leadingLabel = lazyregexp.New(`^\pL[\pL .#]{0,24}:`)
 )
 
 // labelKey identifies the label that a line begins with. Its text is empty if there is none.

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/klippa-app/go-pdfium/requests"
 	"golang.org/x/text/encoding/charmap"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Old printer drivers number glyphs in order of appearance, and name each after its real code: "65", "C65" or "G41"
@@ -18,9 +19,9 @@ import (
 // ToUnicode map for each font, and is read again.
 
 var (
-	decimalGlyph = regexp.MustCompile(`^[A-Za-z]{0,2}(\d{1,4})$`)
-	hexGlyph     = regexp.MustCompile(`^[A-Za-z]?([0-9A-Fa-f]{2})$`)
-	anyEncoding  = regexp.MustCompile(`/Encoding(?: (\d+) 0 R|(<<[^>]*))`)
+	decimalGlyph = lazyregexp.New(`^[A-Za-z]{0,2}(\d{1,4})$`)
+	hexGlyph     = lazyregexp.New(`^[A-Za-z]?([0-9A-Fa-f]{2})$`)
+	anyEncoding  = lazyregexp.New(`/Encoding(?: (\d+) 0 R|(<<[^>]*))`)
 )
 
 // readByGlyphNumbers returns the lines of the garbled page with a zero-based index, or nil if they stay unreadable.

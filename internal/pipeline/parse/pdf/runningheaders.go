@@ -2,10 +2,11 @@ package pdf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 const (
@@ -26,13 +27,13 @@ const (
 )
 
 var (
-	numerals   = regexp.MustCompile(`\d+`)
-	pageNumber = regexp.MustCompile(
+	numerals   = lazyregexp.New(`\d+`)
+	pageNumber = lazyregexp.New(
 		`^(?i)[-–— ]*((page|seite|p\.|página|pagina) ?)?\d+( ?(of|von|de|di|sur|/) ?\d+)?[-–— ]*$`,
 	)
-	pageLabel = regexp.MustCompile(`(?i)\b(page|seite|p\.|página|pagina) $`)
-	pageTotal = regexp.MustCompile(`^(?i) ?(of|von|de|di|sur|/) ?\d+( |$)`)
-	unitWords = regexp.MustCompile(`(?i)thousands|millions|billions`)
+	pageLabel = lazyregexp.New(`(?i)\b(page|seite|p\.|página|pagina) $`)
+	pageTotal = lazyregexp.New(`^(?i) ?(of|von|de|di|sur|/) ?\d+( |$)`)
+	unitWords = lazyregexp.New(`(?i)thousands|millions|billions`)
 )
 
 // marginKey identifies a running header across pages.

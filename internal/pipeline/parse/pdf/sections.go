@@ -1,11 +1,11 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -35,8 +35,8 @@ const (
 )
 
 var (
-	sectionLabel = regexp.MustCompile(`^(?:([A-Z](?:\.\d\d?)+\.?)|([IVX]{1,5}\.)|([A-Z]\.)|(\d\d?\))) `)
-	tableLabel   = regexp.MustCompile(`^(?i:tab(le|\.|elle|leau|la|ela)|algorithm|listing) ?([IVX]+\b|[A-Z]?\d)`)
+	sectionLabel = lazyregexp.New(`^(?:([A-Z](?:\.\d\d?)+\.?)|([IVX]{1,5}\.)|([A-Z]\.)|(\d\d?\))) `)
+	tableLabel   = lazyregexp.New(`^(?i:tab(le|\.|elle|leau|la|ela)|algorithm|listing) ?([IVX]+\b|[A-Z]?\d)`)
 )
 
 // labelOf returns the kind of section number that text begins with.

@@ -1,8 +1,9 @@
 package pdf
 
 import (
-	"regexp"
 	"slices"
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 // A stamp is text that is put on a finished page: a watermark across it, or a notice that runs up its margin.
@@ -76,7 +77,7 @@ func bodySizeOf(lines []pdfLine) (body float32) {
 }
 
 // statusStamp matches the stamps that change what a page means, even if every page has them.
-var statusStamp = regexp.MustCompile(
+var statusStamp = lazyregexp.New(
 	`(?i)\b(cancel|void|(un)?paid|overdue|past due|reject|approved|storn|bezahlt|annul|anulad|pay[ée]|paga[dt])`,
 )
 

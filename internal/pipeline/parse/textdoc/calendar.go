@@ -2,11 +2,12 @@ package textdoc
 
 import (
 	"cmp"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // the parser's sandbox and minimal images have no zone files
+
+	"granary.dev/granary/internal/lazyregexp"
 )
 
 const basicDate, basicTime = "20060102", "20060102T150405"
@@ -95,7 +96,7 @@ func (w *cardWriter) period(c *component, calendarZone string) string {
 	return start.String() + " to " + end.String()
 }
 
-var durationPart = regexp.MustCompile(`(\d{1,4})([WDHMS])`)
+var durationPart = lazyregexp.New(`(\d{1,4})([WDHMS])`)
 
 func readDuration(value string) (d time.Duration) {
 	units := map[string]time.Duration{

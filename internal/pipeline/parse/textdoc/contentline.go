@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"io"
 	"mime/quotedprintable"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -37,7 +37,7 @@ func (c *component) get(name string) property {
 }
 
 // foldedLine matches a line break that only continues a line.
-var foldedLine = regexp.MustCompile(`(\r*\n|\r)[ \t]`)
+var foldedLine = lazyregexp.New(`(\r*\n|\r)[ \t]`)
 
 // ParseCards reads calendars and contacts: a heading and a paragraph for each event, task or person.
 func ParseCards(j *core.Job) (*pipeline.Parsed, error) {

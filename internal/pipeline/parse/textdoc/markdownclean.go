@@ -1,9 +1,9 @@
 package textdoc
 
 import (
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/mdscan"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -20,15 +20,15 @@ const (
 )
 
 var (
-	embeddedPicture = regexp.MustCompile(
+	embeddedPicture = lazyregexp.New(
 		`!\[([^\]\n]*)\]\(<?\x00[^)\n]*\)|(?m:^\[[^\]\n]+\]: *<?\x00.*)|<img\b[^<>]*\x00[^<>]*>|!\[\]\[[^\]\n]*\]`,
 	)
-	anchorTag = regexp.MustCompile(
+	anchorTag = lazyregexp.New(
 		codeSpan + `|<a\s[^<>]*>|</a>|<span id="[^"<>]*"></span>|(?m: \{#[\w:.-]+\}[ \r]*$)`,
 	)
-	mdxSyntax = regexp.MustCompile(codeSpan + `|\{/\*[^*]*\*/\}|</?(?:[A-Z][\w.]*|div|span)` + jsxAttrs + `/?>`)
-	mdxLabel  = regexp.MustCompile(`\s(?:title|label|caption|description|summary|alt)="([^"]*)"`)
-	mdxModule = regexp.MustCompile(`^(import .*(['"];?|\{)|export (const|let|var|function|default|\{).*)\s*$`)
+	mdxSyntax = lazyregexp.New(codeSpan + `|\{/\*[^*]*\*/\}|</?(?:[A-Z][\w.]*|div|span)` + jsxAttrs + `/?>`)
+	mdxLabel  = lazyregexp.New(`\s(?:title|label|caption|description|summary|alt)="([^"]*)"`)
+	mdxModule = lazyregexp.New(`^(import .*(['"];?|\{)|export (const|let|var|function|default|\{).*)\s*$`)
 )
 
 // withoutEmbeddedData removes Base64 data URLs. An embedded image is replaced by its alt text.
@@ -113,7 +113,7 @@ func withoutMarkup(src string, mdx bool) string {
 
 // containerStart matches a line whose indented continuation is no code: a list item, a definition, a footnote, an HTML
 // element, or an admonition or tab of MkDocs.
-var containerStart = regexp.MustCompile(`^ *(?:(?:[-*+:]|\d+[.)]|!!!|\?\?\?\+?|===)\s|<|\[\^)`)
+var containerStart = lazyregexp.New(`^ *(?:(?:[-*+:]|\d+[.)]|!!!|\?\?\?\+?|===)\s|<|\[\^)`)
 
 // indentedCode recognizes the code blocks without fences, outside containers.
 type indentedCode struct{ mayStart, inContainer bool }

@@ -3,10 +3,10 @@ package textdoc
 import (
 	"fmt"
 	"image"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/picturelink"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/frontmatter"
@@ -17,7 +17,7 @@ import (
 // number meanwhile. Decoded text has no control characters.
 const pictureMarkFormat = "\x01%d\x02"
 
-var pictureMark = regexp.MustCompile("\x01(\\d+)\x02")
+var pictureMark = lazyregexp.New("\x01(\\d+)\x02")
 
 // markdownPictures tracks the pictures that are part of a Markdown source.
 type markdownPictures struct {

@@ -2,25 +2,25 @@ package textdoc
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark/util"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // These expressions take linear time, which goldmark's inline parsers do not.
 var (
-	linkDefinition = regexp.MustCompile(
+	linkDefinition = lazyregexp.New(
 		`(?m)^[ >]*\[([^\[\]^][^\[\]]*)\]:\s*(<[^<>\n]*>|\S+)(?:[ \t]+["'(].*)?[ \t\r]*$`,
 	)
 	// markdownLink has the groups text, destination and label. Code and escapes match without them.
-	markdownLink = regexp.MustCompile(codeSpan + `|\\.|!?\[([^\[\]]+)\]` +
+	markdownLink = lazyregexp.New(codeSpan + `|\\.|!?\[([^\[\]]+)\]` +
 		`(?:\(\s*(<[^<>\n]*>|(?:[^\s()]|\([^\s()]*\))+)(?:\s+"[^"]*"|\s+'[^']*')?\s*\)|\[([^\[\]]*)\])?`)
 	// htmlLink has the groups href, with its quotes, and text.
-	htmlLink = regexp.MustCompile(`<a\s(?:[^<>]*\s)?href=("[^"<>]*"|'[^'<>]*')[^<>]*>([^<]+)</a>`)
+	htmlLink = lazyregexp.New(`<a\s(?:[^<>]*\s)?href=("[^"<>]*"|'[^'<>]*')[^<>]*>([^<]+)</a>`)
 )
 
 // addMarkdownLinks finds the inline and reference links in a document's blocks. Their addresses are in its text, but

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -52,7 +52,7 @@ type notebookWriter struct {
 	title    string
 	pictures int
 
-	encoded, placeholder *regexp.Regexp
+	encoded, placeholder *lazyregexp.Regexp
 }
 
 // isNotebook detects a Jupyter notebook that is labeled as JSON.
@@ -80,8 +80,8 @@ func ParseNotebook(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	}
 	w := &notebookWriter{
 		b:           j.NewBuilder(),
-		encoded:     regexp.MustCompile(`;base64,(?:[A-Za-z0-9+/=]{40,}\s*)+[A-Za-z0-9+/=]*`),
-		placeholder: regexp.MustCompile(`^\[?<(Figure size .*|[\w.]+ (object|at 0x\w+|object at 0x\w+))>\]?$`),
+		encoded:     lazyregexp.New(`;base64,(?:[A-Za-z0-9+/=]{40,}\s*)+[A-Za-z0-9+/=]*`),
+		placeholder: lazyregexp.New(`^\[?<(Figure size .*|[\w.]+ (object|at 0x\w+|object at 0x\w+))>\]?$`),
 	}
 	if err := eachJSON(j, file.Cells, w.cell); err != nil {
 		return nil, err

@@ -1,11 +1,11 @@
 package textdoc
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -16,7 +16,7 @@ type rstReader struct {
 }
 
 func newRSTReader(m *markupReader) *rstReader {
-	marked := regexp.MustCompile("``([^`]+)``|:[a-z][a-z:]*:`([^`]+)`") // literals and roles
+	marked := lazyregexp.New("``([^`]+)``|:[a-z][a-z:]*:`([^`]+)`") // literals and roles
 	m.inline = func(s string) string {
 		if !strings.Contains(s, "`") {
 			return s

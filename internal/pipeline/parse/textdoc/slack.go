@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"html"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -41,8 +41,8 @@ type slackMessage struct {
 }
 
 var (
-	slackTimestamp = regexp.MustCompile(`^\d{9,10}\.\d{6}$`)
-	slackReference = regexp.MustCompile(`<([^<>|]+)(?:\|([^<>]*))?>`)
+	slackTimestamp = lazyregexp.New(`^\d{9,10}\.\d{6}$`)
+	slackReference = lazyregexp.New(`<([^<>|]+)(?:\|([^<>]*))?>`)
 )
 
 // isSlackDay reports whether text is an array whose first element is a Slack message.

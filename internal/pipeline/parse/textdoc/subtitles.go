@@ -2,13 +2,13 @@ package textdoc
 
 import (
 	"html"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -31,7 +31,7 @@ type subtitleCue struct {
 type subtitleReader struct {
 	job         *core.Job
 	vtt         bool
-	timing, tag *regexp.Regexp
+	timing, tag *lazyregexp.Regexp
 	cues        []subtitleCue
 	notes       bool
 }
@@ -43,8 +43,8 @@ func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	r := &subtitleReader{
 		job:    j,
 		vtt:    strings.HasPrefix(strings.TrimSpace(t.Text), "WEBVTT"),
-		timing: regexp.MustCompile(`^(?:\d+\s+)?` + clock + `\s*(?:-+ ?>|[–—]>|→)\s*` + clock),
-		tag: regexp.MustCompile(
+		timing: lazyregexp.New(`^(?:\d+\s+)?` + clock + `\s*(?:-+ ?>|[–—]>|→)\s*` + clock),
+		tag: lazyregexp.New(
 			`(?i)</?(?:[biuscv]|font|lang|ruby|rt|span|em|strong|br)(?:[ .\t][^<>]*)?/?>|<[\d:.]+>|\{\\[^{}]*\}|\{/?[biu]\}|\\[Nh]\b`,
 		),
 	}
