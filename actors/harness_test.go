@@ -243,6 +243,20 @@ func (env *testEnv) start() {
 	}
 }
 
+// skipIdleTime sleeps with the waker running only in the first and last ten minutes. Its polls through days in which
+// nothing is due would take seconds of CPU time.
+func (env *testEnv) skipIdleTime(d time.Duration) {
+	const awake = 10 * time.Minute
+
+	time.Sleep(awake)
+	env.stopWaker()
+	<-env.wakerDone
+
+	time.Sleep(d - 2*awake)
+	env.startWaker()
+	time.Sleep(awake)
+}
+
 func (env *testEnv) startWaker() {
 	ctx, cancel := context.WithCancel(context.Background())
 	env.stopWaker, env.wakerDone = cancel, make(chan struct{})

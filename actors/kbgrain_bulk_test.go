@@ -173,7 +173,7 @@ func TestDocumentsChangeWhileTheirReindexBatchRuns_P18_I3(t *testing.T) {
 				}
 				end(env, reading)
 
-				time.Sleep(48 * time.Hour) // the previous generation ends
+				env.skipIdleTime(48 * time.Hour) // the previous generation ends
 				c.wantNotes(0, notes, 0, 1, 10, 20, 30, 40)
 				c.wantWord("walrus", "note1@2")
 				state := c.currentState()

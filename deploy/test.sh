@@ -21,6 +21,7 @@ core=(
 	./internal/pipeline/{chunk,sheet,tablequery,unpack}
 	./internal/{fair,records}
 	./cluster/protocol/...
+	./deploy/acceptance/recording
 	./docs
 )
 
@@ -97,6 +98,21 @@ run_with_race_detector() (
 # Tests collect garbage less often, and keep freed pages until the system needs them.
 trade_memory_for_speed() { export GOGC=300 GODEBUG="madvdontneed=0${GODEBUG:+,$GODEBUG}"; }
 
+# start_beside COMMAND… runs tests in the background, until wait_beside prints their output.
+start_beside() {
+	set -m # a process group of their own, to which the trap passes ^C
+	"$@" >"$results/beside.log" 2>&1 &
+	beside=$!
+	set +m
+	trap 'kill -INT -- "-$beside" 2>/dev/null || true' EXIT
+}
+
+wait_beside() {
+	wait "$beside" || touch "$results/failed"
+	trap - EXIT
+	cat "$results/beside.log"
+}
+
 # The end-to-end tests start the binary as a process; the other tests find its races. They mostly
 # wait for leases and restarts, so they run beside the others. The browser tests follow them,
 # because real leases would expire beside a browser.
@@ -108,9 +124,10 @@ end_to_end() {
 
 short_tier() {
 	trade_memory_for_speed
-	run "$module/deploy/acceptance" -count 1
+	start_beside run "$module/deploy/acceptance" -count 1
 	run "$module/cmd/granary" -run "$released"
 	run "$core_packages"
+	wait_beside
 }
 
 provide_tools() {
@@ -120,11 +137,7 @@ provide_tools() {
 }
 
 integration_tier() {
-	set -m # a process group of their own, to which the trap passes ^C
-	end_to_end >"$results/e2e.log" 2>&1 &
-	beside=$!
-	set +m
-	trap 'kill -INT -- "-$beside" 2>/dev/null || true' EXIT
+	start_beside end_to_end
 
 	# This comes after the end-to-end tests have started, because they check the resident memory of servers.
 	trade_memory_for_speed
@@ -157,9 +170,7 @@ integration_tier() {
 			-run 'AtOnce|Concurren|Conformance/Concurrency|Parallel|While|_(A1|E5)'
 	fi
 
-	wait "$beside" || touch "$results/failed"
-	trap - EXIT
-	cat "$results/e2e.log"
+	wait_beside
 }
 
 # deployments tests the chart, and follows the guides from the Debian package of the last commit.

@@ -98,7 +98,12 @@ func newSuite(t *testing.T) *suite {
 		t.Fatal(err)
 	}
 
-	s.shared, err = s.startServer(filepath.Join(dir, "data"))
+	data := filepath.Join(dir, "data")
+	if err := shareCache(data); err != nil {
+		t.Fatal(err)
+	}
+
+	s.shared, err = s.startServer(data)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ package acceptance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -39,7 +40,7 @@ func (s *suite) startServer(data string, flags ...string) (*server, error) {
 		"--listen", "127.0.0.1:0", "--metrics", "none", "--allow-loopback")
 	cmd.Args = append(cmd.Args, flags...)
 	// Without the user's home and PATH, the server finds no downloaded model, tesseract or ffmpeg on any machine.
-	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir}
+	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir, "GOGC=400"}
 
 	process, err := childproc.Start(cmd, log)
 	if err != nil {
@@ -61,6 +62,20 @@ func (s *suite) startServer(data string, flags ...string) (*server, error) {
 		return nil, err
 	}
 	return started, nil
+}
+
+// shareCache gives a data directory the PDF module that earlier runs or the browser tests have compiled, which saves
+// seconds.
+func shareCache(data string) error {
+	cache, err := filepath.Abs(filepath.Join("..", "..", "build", "cache", "server"))
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		os.MkdirAll(cache, 0o700),
+		os.Mkdir(data, 0o700),
+		os.Symlink(cache, filepath.Join(data, "cache")),
+	)
 }
 
 func (s *server) stop() error { return s.process.Stop(context.Background(), os.Interrupt, waitLimit) }

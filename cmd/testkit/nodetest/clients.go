@@ -168,23 +168,33 @@ func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
+	get := func() *granaryv1.Document {
+		d, err := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})
+		if err != nil {
+			t.Fatalf("get %s: %v", name, err)
+		}
+		return d.GetDocument()
+	}
+
+	// The stream replays the whole journal, which a loop over many documents must not do for each of them.
+	if d := get(); Terminal(d.GetState()) {
+		return d
+	}
+
 	kb, _, _ := strings.Cut(strings.TrimPrefix(name, "knowledgeBases/"), "/")
 	stream, err := c.Events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{KnowledgeBase: kb, FromStart: true})
 	if err != nil {
 		t.Fatalf("watch %s: %v", kb, err)
 	}
 	defer func() { _ = stream.Close() }()
+
 	for {
-		d, err := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})
-		if err != nil {
-			t.Fatalf("get %s: %v", name, err)
-		}
-		if Terminal(d.GetDocument().GetState()) {
-			return d.GetDocument()
-		}
-		// Wait for the next event, then check again.
 		if _, err := stream.Receive(); err != nil {
 			t.Fatalf("watch %s: %v", kb, err)
+		}
+		if d := get(); Terminal(d.GetState()) {
+			return d
 		}
 	}
 }

@@ -29,7 +29,7 @@ export class Server {
     private readonly flags: string[] = [],
   ) {
     // Compiling the PDF module takes seconds, so all servers share the result.
-    const cache = join(root, "build/console/cache");
+    const cache = join(root, "build/cache/server");
     mkdirSync(cache, { recursive: true });
     symlinkSync(cache, join(this.data, "cache"));
   }
