@@ -120,6 +120,28 @@ allocations() {
 		END { exit failed }' tools/report/baseline.txt "$work/now"
 }
 
+# module_inputs prints what decides the checks of vulnerabilities, licences and dependencies.
+module_inputs() {
+	local dir
+	go version
+	for dir in "${programs[@]}"; do
+		cat "$dir/go.mod"
+		go list -C "$dir" -deps ./... | grep -v '^granary\.dev/' | sort
+	done
+	cat deploy/report.sh tools/report/{go.mod,vulndb.version} gateway/console/dist/licences.json \
+		tools/release/{components,licences}/*.go
+}
+
+# With REPORT_CHANGED=1, the checks of modules are left out if they have passed with the same inputs.
+passed=
+if [ $# -eq 0 ] && [ -n "${REPORT_CHANGED:-}" ]; then
+	passed=build/report/modules-$(module_inputs | git hash-object --stdin)
+	if [ -e "$passed" ]; then
+		echo "report: the modules have not changed since their vulnerabilities and licences were checked"
+		set -- models duplication allocations
+	fi
+fi
+
 [ $# -gt 0 ] || set -- vulnerabilities models licences dependencies duplication allocations
 failures=
 for check in "$@"; do
@@ -132,3 +154,4 @@ for check in "$@"; do
 	"$check" || failures+=" $check"
 done
 [ -z "$failures" ] || { echo "report: failed:$failures" >&2; exit 1; }
+[ -z "$passed" ] || { mkdir -p build/report && touch "$passed"; }
