@@ -3,6 +3,7 @@ package kbindex
 import (
 	"context"
 	"iter"
+	"time"
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/kb"
@@ -36,6 +37,8 @@ type loader struct {
 	shards shardState
 
 	present []int64 // CreatedSeq of the documents that came from shards, ascending; nil: it read none
+
+	outage time.Duration // for which the load has waited for the store
 
 	// Results.
 	corrupt map[string]segmentKey // documents whose rows do not match the journal

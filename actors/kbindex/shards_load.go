@@ -96,6 +96,11 @@ func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Sha
 
 // add adds a shard to the index. The documents of an unusable one are later read from their rows.
 func (s *shardLoader) add(ctx context.Context, r *shardRead) error {
+	r.err = s.retryDuringOutage(ctx, r.err, func() (err error) {
+		r.shard, err = s.read(ctx, r.stored)
+		return err
+	})
+
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -127,8 +127,10 @@ func (c *Config) writeSnapshot(ctx context.Context, fence storeapi.Fence, h snap
 // restore starts from the snapshot if there is a usable one, and otherwise from the shards, if any.
 func (l *loader) restore(ctx context.Context) error {
 	if l.useSnapshot {
-		switch err := l.readSnapshot(ctx); {
-		case err == nil || errors.Is(err, storeapi.ErrFenced):
+		read := func() error { return l.readSnapshot(ctx) }
+
+		switch err := l.retryDuringOutage(ctx, read(), read); {
+		case err == nil, errors.Is(err, storeapi.ErrFenced), ctx.Err() != nil:
 			return err
 		case !errors.Is(err, storeapi.ErrNotFound):
 			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks",
