@@ -70,6 +70,8 @@ type Config struct {
 	schema   string   // replaces the search path, unless it is empty
 	first    hostPort // the host to try first; zero: as in the URL
 	anchor   *anchor  // checks the pools' new connections; nil disables the check
+
+	keepsIdle bool // idle connections stay open behind a pooler too
 }
 
 // Session timeouts. They apply to all of the store's statements, and the URL cannot override them.

@@ -34,6 +34,10 @@ type batchQuerier interface {
 // minResetInterval limits how often a broken connection makes a pool drop all its connections.
 const minResetInterval = time.Second
 
+// pooledIdleTime is how long an idle connection to a session pooler is kept. Each occupies a place in the pooler's pool
+// for which other nodes may be waiting, and a new one costs no server process.
+const pooledIdleTime = 2 * time.Second
+
 // pool is a connection pool for one purpose. All its sessions have the same settings.
 type pool struct {
 	*pgxpool.Pool
@@ -69,7 +73,11 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	pc.ConnConfig = cfg.connConfig(pc)
 
 	p := newPool(cfg, size, statement)
+	finished := make(chan struct{})
+	defer close(finished)
+
 	pc.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		<-finished // the hooks need p.Pool
 		if err := p.shortage.beforeConnect(ctx, c); err != nil {
 			return err
 		}
@@ -77,9 +85,13 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 		return nil
 	}
 	pc.MaxConns = size
-	pc.MinConns, pc.MinIdleConns = 0, 0 // the hooks need the finished pool, so nothing may connect ahead of demand
+	pc.MinConns, pc.MinIdleConns = 0, 0 // whatever the URL says
 	pc.MaxConnLifetime, pc.MaxConnLifetimeJitter = 30*time.Minute, 5*time.Minute
 	pc.MaxConnIdleTime = 5 * time.Minute
+	if cfg.isPooled && !cfg.keepsIdle {
+		pc.MaxConnIdleTime, pc.HealthCheckPeriod = pooledIdleTime, pooledIdleTime/2
+		pc.MinConns = 1 // a full pooler might not give the last one back
+	}
 	pc.PingTimeout = time.Second
 	pc.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
 		var accepted int32

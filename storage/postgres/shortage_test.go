@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -98,6 +99,34 @@ func TestOnlySessionPoolersAreAccepted_E5(t *testing.T) {
 
 		saturate(t, s.commits)
 		saturate(t, s.bulk)
+	}
+}
+
+func TestIdleConnectionsLeaveThePoolersPoolToOthers_G1(t *testing.T) {
+	t.Parallel()
+	_, direct := serverWithLogin(t)
+	c, err := pgconn.ParseConfig(direct)
+	check(t, err)
+	server := net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port)))
+	pooler := connectortest.PgBouncer(t, server, "app", "app", "pool_mode = session", "default_pool_size = 10")
+	address := "postgres://app:app@" + pooler + "/kb"
+
+	s := openAt(t, address, func(c *Config) { c.MaxConns = 0 })
+	saturate(t, s.commits)
+	saturate(t, s.bulk)
+
+	// A client of a full pooler waits at its first statement.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range 4 {
+		other, err := pgconn.Connect(ctx, address)
+		check(t, err)
+		defer other.Close(ctx)
+		check(t, other.Exec(ctx, "SELECT 1").Close())
+	}
+
+	if s.bulk.pool.established() == 0 || s.commits.pool.established() == 0 {
+		t.Error("a pool has given up its last connection")
 	}
 }
 

@@ -98,6 +98,8 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 	if s.wide, err = openPool(ctx, cfg, as.system, n.wide, bulkLock, bulkTimeout); err != nil {
 		return err
 	}
+
+	cfg.keepsIdle = true // the renewal of a lease must not wait for a full pooler
 	if s.leases, err = openPool(ctx, cfg, as.system, n.leases, leaseLock, leaseTimeout); err != nil {
 		return err
 	}
