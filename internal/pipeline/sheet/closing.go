@@ -37,9 +37,12 @@ func (f *finder) closesTable(row int, above []int) bool {
 		isSmall := a.step == 1 && math.Abs(x) < 10
 		isChance := len(alike) == 2 && (isSmall || !f.isBooking(row, evidence{}))
 
+		// One deposit and its expenses have a balance too, but a row that only repeats another one is none.
+		isLoneBalance := len(alike) == 1 && len(above) > 2 && !isSmall && a.values[alike[0]] != x
+
 		switch {
-		case len(alike) < 2, isChance:
-		case a.addsUp(x, a.sum(alike), len(alike)):
+		case len(alike) < 2 && !isLoneBalance, isChance:
+		case len(alike) > 1 && a.addsUp(x, a.sum(alike), len(alike)):
 			e.add(x, a.partsOf(alike))
 		case a.addsUp(x, a.sum(above), len(above)):
 			e.add(x, a.partsOf(above))

@@ -214,7 +214,9 @@ func TestAClosingRowNeverDoublesASumInSilence_L8(t *testing.T) {
 		{list + "2026-05-12,Refund,-30\n2026-05-31,Balance,400.77\n", sum, "801.54", "is 400.77 instead"},
 		{list + closing + "2026-06-01,a,17.31\n2026-06-02,b,9.12\n2026-06-30,c,26.43\n", sum, "914.4", "row 7"},
 		{"day,n\n2026-05-04,-100\n2026-05-05,-200\n2026-05-31,-300\n", sum, "-600", "is -300 instead"},
+		{"day,n\n2026-05-01,900.50\n2026-05-04,-20.25\n2026-05-05,-70\n2026-05-31,810.25\n", sum, "1620.5", "is 810.25"},
 
+		{"day,n\n2026-05-01,900.50\n2026-05-04,-20.25\n2026-05-05,-70\n2026-05-31,900.50\n", sum, "1710.75", ""},
 		{list + closing, "SELECT MIN(n) FROM t", "120.5", ""},
 		{list + "2026-05-31,Transfer,-430.77\n", "SELECT COUNT(*) FROM t", "3", ""},
 		{list + closing + "2026-06-01,Pen,2\n", sum, "863.54", ""},
