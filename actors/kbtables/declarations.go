@@ -120,7 +120,7 @@ func notesOnRecords(e *entry, d *granaryv1.TableDeclaration) (notes []string) {
 		}
 	}
 	return append(notes, "Queries use the types and the texts of totals at once. "+
-		"To change the records themselves, import their file again with --prune.")
+		"To change the records themselves, or the scale of their numbers, import their file again with --prune.")
 }
 
 // resolve returns the entry that a declaration is about, or nil, and names it in the declaration. A file and the

@@ -52,10 +52,12 @@ func parseCell(text string) (value any, format string) {
 		return date, "yyyy-mm-dd"
 	}
 
-	number, err := strconv.ParseFloat(strings.Trim(text, "$%"), 64)
+	number, err := strconv.ParseFloat(strings.Trim(text, `$\%`), 64)
 	switch {
 	case err != nil:
 		return strings.TrimPrefix(text, "'"), ""
+	case strings.HasSuffix(text, `\%`):
+		return number, `0.0\%`
 	case strings.HasSuffix(text, "%"):
 		return number / 100, "0%"
 	case strings.HasPrefix(text, "$"):

@@ -87,6 +87,7 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		losesZeros:   make(map[string]bool),
 		infersLists:  roles.List == nil,
 		needsDate:    roles.Date != nil,
+		Layout:       f.layout,
 		file:         f,
 	}
 	m.Reading.Header = f.checksum(m.Columns)

@@ -1,6 +1,9 @@
 package records
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/domain/settings"
@@ -37,4 +40,28 @@ func LayoutWithin(d *v1.TableDeclaration, file string) settings.TableLayout {
 		l.Sheet = strings.Join(parts[min(depth, len(parts)):], "/")
 	}
 	return l
+}
+
+// FlagsOf writes a declaration as the flags of "granary table declare", so that a user can copy and change them.
+func FlagsOf(l settings.TableLayout) string {
+	var flags []string
+	add := func(isSet bool, format string, args ...any) {
+		if isSet {
+			flags = append(flags, fmt.Sprintf(format, args...))
+		}
+	}
+	quote := func(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+	add(l.HeaderRow != 0, "--header %d", l.HeaderRow)
+	add(l.HeaderRowCount != 0, "--header-rows %d", l.HeaderRowCount)
+	add(l.NoHeader, "--no-header")
+	for _, name := range slices.Sorted(maps.Keys(l.Types)) {
+		flags = append(flags, "--type "+quote(name+"="+l.Types[name]))
+	}
+	for _, text := range l.Totals {
+		flags = append(flags, "--total "+quote(text))
+	}
+	add(l.FooterRowCount != 0, "--footer-rows %d", l.FooterRowCount)
+	add(l.NoTotals, "--no-totals")
+	return strings.Join(flags, " ")
 }

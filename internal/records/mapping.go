@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/record"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/sheet"
 	"granary.dev/granary/internal/typedmeta"
@@ -39,7 +40,8 @@ type Mapping struct {
 	Columns     []string          `json:"-"` // the fields of the sample
 	Prose       []string          `json:"-"` // the fields that look like text, if the caller has named none
 
-	Reading  kb.TableReading          `json:"-"` // with only the declared fractions as its scales
+	Layout   settings.TableLayout     `json:"-"` // the declaration that applies
+	Reading  kb.TableReading          `json:"-"` // with only the scales of declarations and number formats
 	Percents map[string]PercentColumn `json:"-"` // by metadata key
 
 	file         *File

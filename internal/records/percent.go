@@ -50,6 +50,12 @@ func (s *sample) describePercents(m *Mapping) {
 	}
 
 	m.Reading.Scales = make(map[string]kb.PercentScale)
+	for _, row := range s.all {
+		for _, name := range row.percentNumbers {
+			m.Reading.Scales[row.keyOf(name)] = kb.ScaleNumber
+		}
+	}
+
 	for _, name := range s.names {
 		if m.declaredScale(name) == kb.ScaleFraction {
 			m.Reading.Scales[keyOf(name)] = kb.ScaleFraction

@@ -55,6 +55,8 @@ type Row struct {
 	fractions []string
 	// percents names the fields whose fractions a workbook shows as percentages.
 	percents []string
+	// percentNumbers names the fields in which a workbook has 15, and shows 15%.
+	percentNumbers []string
 	// merged names the fields that repeat a merged cell above.
 	merged []string
 }

@@ -303,6 +303,9 @@ func (t *table) addSheetFields(row *Row, cells []core.Cell) {
 		if c.IsPercent {
 			row.percents = append(row.percents, name)
 		}
+		if c.HasPercentSign {
+			row.percentNumbers = append(row.percentNumbers, name)
+		}
 
 		if c.Link != "" && !t.named[name+linkSuffix] {
 			name += linkSuffix

@@ -47,10 +47,10 @@ func (t ValueType) Scale() PercentScale {
 	return ""
 }
 
-// WithScale marks a number that has no scale yet. One among texts such as 15% is on their scale.
+// WithScale marks a number that has no scale yet. One among texts such as 15% may be on either scale, so it gets none.
 func (t ValueType) WithScale(scale PercentScale) ValueType {
 	switch {
-	case !t.IsNumber(), t.Scale() != "", scale == "":
+	case !t.IsNumber(), t.Scale() != "", scale == "", scale == ScaleText:
 		return t
 	case scale == ScaleFraction:
 		return t | markFraction

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"granary.dev/granary/internal/records"
@@ -90,10 +91,17 @@ func (c *Config) validate() error {
 		return usageErrorf("--access cannot be combined with a rule for all records")
 	case c.UpdateMetadata && (c.Prune || c.Access != nil):
 		return usageErrorf("--update-metadata cannot be combined with --prune or an access rule")
+	case isColumnType(c.MediaType):
+		return usageErrorf("--type takes a media type; to set the type of a column, run `granary table declare`")
 	case c.Prune && c.IsStream:
 		return usageErrorf("--prune reads the records twice; save them to a file")
 	}
 	return nil
+}
+
+// isColumnType tells "discount=fraction" from a media type, which has an equals sign only in its parameters.
+func isColumnType(text string) bool {
+	return strings.Contains(text, "=") && !strings.Contains(text, ";")
 }
 
 // pageSize is how many documents one call can list or delete.

@@ -44,6 +44,7 @@ type importer struct {
 	scales        map[string]kb.PercentScale // of the fields that have had a percentage
 	keys          []*v1.ApiKey               // the public ones
 	hasListedKeys bool
+	bareNumbers   *bareNumbers
 
 	// sharedBatch can also have the records of files with other id prefixes. It is the one that --batch names, or
 	// the one that releases up to 0.4.0 named after the file alone.
@@ -64,6 +65,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		types:    newStoredTypes(),
 		scales:   make(map[string]kb.PercentScale),
 		lines:    make(map[string]int),
+
+		bareNumbers: newBareNumbers(),
 	}
 
 	err := im.run(ctx)

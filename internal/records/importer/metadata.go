@@ -46,14 +46,18 @@ func (im *importer) updateAll(ctx context.Context) error {
 		return im.sendUpdates(ctx, updates)
 	}
 
-	isExamined := false
+	isFirst, isExamined := true, false
 	err := im.scan(ctx, func(e records.Entry) error {
-		if !isExamined && len(e.Written)+len(e.Percents) > 0 {
+		// Any plain number may replace a percentage, so the first record's table is always looked up.
+		needsTable := isFirst && e.Problem == "" || len(e.Written)+len(e.Percents) > 0
+		if needsTable && !isExamined {
 			var err error
 			if isExamined, err = im.observeTableOf(ctx, e.Record.GetDocumentId()); err != nil {
 				return err
 			}
 		}
+		isFirst = false
+
 		if !im.admit(e) {
 			return nil
 		}

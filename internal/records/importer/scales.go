@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -23,8 +24,13 @@ import (
 // scaleSampleSize is how many documents of a table show its scales, if they have the fields.
 const scaleSampleSize = 100
 
+// unusualFraction is 200%. From this size on, a number more likely counts percent.
+const unusualFraction = 2
+
 // rescale gives a record the scales of its table, and chooses that of a field when it first has a percentage.
 func (im *importer) rescale(ctx context.Context, e records.Entry) error {
+	im.warnOfBareNumbers(e)
+
 	for _, key := range slices.Sorted(maps.Keys(e.Percents)) {
 		if im.scales[key] != "" {
 			continue
@@ -87,16 +93,32 @@ var examples = map[kb.PercentScale]string{
 func (im *importer) explainScale(key string, scale, own kb.PercentScale, isNew bool) {
 	switch {
 	case own == kb.ScaleFraction && scale != own:
-		declaration := "'" + strings.ReplaceAll(key, "'", `'\''`) + "=fraction'"
 		im.warnf("the field %.64q keeps %s, as in earlier imports, although the workbook has 0.15; to convert it, "+
-			"check the filters of your keys and tokens, run `granary table declare %s %s --type %s`, and import again",
-			key, examples[scale], path.Base(im.KB), im.report.Batch, declaration)
+			"check the filters of your keys and tokens, run `granary table declare %s %s %s`, and import again",
+			key, examples[scale], path.Base(im.KB), im.report.Batch, records.FlagsOf(im.convertingLayout(key)))
 	case scale != own:
 		im.notef("the field %.64q stays a number for filters, as in earlier imports, with %s", key, examples[scale])
 	case scale == kb.ScaleFraction && isNew:
 		im.notef("the field %.64q has %s, as in the workbook; in filters, also those of keys and tokens, write 15%%",
 			key, examples[scale])
 	}
+}
+
+// convertingLayout returns a declaration that converts a field to fractions. It will replace the current one, so it
+// repeats that, and also covers the workbook's other percentages.
+func (im *importer) convertingLayout(key string) settings.TableLayout {
+	current := im.report.Fields.Layout
+
+	layout := current
+	layout.Types = map[string]string{key: settings.FractionType}
+	for other, column := range im.report.Fields.Percents {
+		if column.HasFractions && current.TypeOf(other) == "" {
+			layout.Types[other] = settings.FractionType
+		}
+	}
+
+	maps.Copy(layout.Types, current.Types)
+	return layout
 }
 
 // storedScale returns the scale of a field in the tables that the import continues, or "" if they lack the field.
@@ -157,7 +179,6 @@ func guessScale(documents []*v1.Document, key string, in records.PercentColumn) 
 	if len(sizes) > 0 && len(in.Sizes) > 0 {
 		// A few changed rows say little about the size of the others, so it also takes numbers that are unusual
 		// on the file's scale.
-		const unusualFraction = 2
 		midway := median(in.Sizes) / 10
 
 		if areFractions {

@@ -74,6 +74,7 @@ func (im *importer) continueTable(t *storedTable) {
 	kept := *t
 	kept.documents = slices.Clone(t.documents[:min(len(t.documents), scaleSampleSize)])
 	im.earlier = append(im.earlier, &kept)
+	im.bareNumbers.observe(&kept)
 }
 
 // observeTableOf learns the types of the table that has a document, and reports whether there is one.

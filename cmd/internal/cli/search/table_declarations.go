@@ -2,9 +2,6 @@ package search
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +9,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/records"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -124,26 +122,4 @@ func printDeclarations(o *output.Printer, declarations ...*granaryv1.TableDeclar
 	o.List("no declarations", []string{"TABLE", "DECLARATION"}, rows)
 }
 
-// flagsOf writes a declaration as the flags that make it, so that a user can copy and change them.
-func flagsOf(d *granaryv1.TableDeclaration) string {
-	var flags []string
-	add := func(isSet bool, format string, args ...any) {
-		if isSet {
-			flags = append(flags, fmt.Sprintf(format, args...))
-		}
-	}
-	quote := func(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
-
-	add(d.GetHeaderRow() != 0, "--header %d", d.GetHeaderRow())
-	add(d.GetHeaderRowCount() != 0, "--header-rows %d", d.GetHeaderRowCount())
-	add(d.GetNoHeader(), "--no-header")
-	for _, name := range slices.Sorted(maps.Keys(d.GetColumnTypes())) {
-		flags = append(flags, "--type "+quote(name+"="+d.GetColumnTypes()[name]))
-	}
-	for _, text := range d.GetTotals() {
-		flags = append(flags, "--total "+quote(text))
-	}
-	add(d.GetFooterRowCount() != 0, "--footer-rows %d", d.GetFooterRowCount())
-	add(d.GetNoTotals(), "--no-totals")
-	return strings.Join(flags, " ")
-}
+func flagsOf(d *granaryv1.TableDeclaration) string { return records.FlagsOf(records.LayoutOf(d)) }

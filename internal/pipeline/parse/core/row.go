@@ -13,6 +13,8 @@ type Stored struct {
 	IsPercent bool   // the value is a fraction that is displayed as a percentage
 	IsMerged  bool   // the cell repeats one above, which is merged over it
 	IsSum     bool   // its formula is the SUM or SUBTOTAL of other rows of its column
+
+	HasPercentSign bool // the value counts percent, and its format only appends the sign
 }
 
 // Row is a row of a table, for [Input.Rows]. It keeps the parts of its cells apart, so that plain text costs no more

@@ -91,17 +91,24 @@ func sumsColumn(formula string, column int) bool {
 	return ok && r.top < r.bottom && r.left == r.right && int(r.left) == column
 }
 
-// isPercent reports whether a style shows a fraction as a percentage.
-func (w *workbook) isPercent(style int) bool {
+// percentFormat reports whether a style shows a fraction as a percentage, or only appends a percent sign.
+func (w *workbook) percentFormat(style int) (isPercent, appendsSign bool) {
 	if style < 0 || style >= len(w.styles) {
-		return false
+		return false, false
 	}
 
 	id := int(w.styles[style].format)
 	code := cmp.Or(w.codes[id], builtinFormat(id))
 	if !strings.Contains(code, "%") {
-		return false
+		return false, false
 	}
+
 	f := parseNumberFormat(code)
-	return len(f) > 0 && f[0].percents == 1
+	if len(f) == 0 {
+		return false, false
+	}
+
+	// In 0_%, the sign only gives the width of a space.
+	hasLiteralSign := strings.HasSuffix(code, `%"`) || strings.HasSuffix(code, `\%`)
+	return f[0].percents == 1, f[0].percents == 0 && hasLiteralSign
 }

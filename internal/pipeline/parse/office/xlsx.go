@@ -306,7 +306,9 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement, column int) (core.
 	case kind == "" || kind == "n":
 		cell = x.writtenNumber(value, x.format(style))
 		cell.Text = x.styled(plainText(cell.Text), style)
-		cell.IsPercent = cell.IsPercent || x.sink != nil && x.isPercent(style) // a sink gets numbers without formats
+		if x.sink != nil && !cell.IsPercent { // a sink gets numbers without formats
+			cell.IsPercent, cell.HasPercentSign = x.percentFormat(style)
+		}
 	default:
 		cell.Text = x.styled(plainText(unescapeCell(value)), style)
 	}
