@@ -226,6 +226,11 @@ func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec
 
 // sum returns the SHA-256 of the source's content, in hex.
 func (src source) sum() (string, error) {
+	// No document can match a file above the limit, and reading it would delay its refusal by seconds.
+	if size, err := src.size(); err == nil && size > maxUpload {
+		return "", tooLarge(size)
+	}
+
 	body, err := src.open()
 	if err != nil {
 		return "", err
