@@ -12,8 +12,9 @@ import (
 )
 
 // maxOutage is how long one load waits for the stored index, in all. Stores report every unknown failure as an outage,
-// so without a bound, one unreadable value could keep a knowledge base from ever being searched.
-const maxOutage = 30 * time.Second
+// so without a bound, one unreadable value could keep a knowledge base from ever being searched. The bound leaves
+// a search a third of its default deadline.
+const maxOutage = 20 * time.Second
 
 // retryDuringOutage repeats a read of the stored index that ended with err, while the store is unavailable. A rebuild
 // from the chunks would take longer, and lose the rescoring vectors, which are stored nowhere else.
