@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/connector/internal/httpapi"
-	"granary.dev/granary/internal/lazyregexp"
 )
 
 // Slack recommends pages of 200, and allows 999 messages.
@@ -19,7 +19,7 @@ const (
 )
 
 // quotable keeps anything but Slack's codes and scopes out of errors.
-var quotable = lazyregexp.New(`^[a-z_.:, ]{1,200}$`)
+var quotable = regexp.MustCompile(`^[a-z_.:, ]{1,200}$`)
 
 // inspect finds the failures that Slack reports with the status 200, and records the token's scopes.
 func (s *source) inspect(resp *http.Response, body []byte) error {

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,6 @@ import (
 	"granary.dev/granary/internal/connector/internal/filepaths"
 	"granary.dev/granary/internal/connector/internal/fingerprint"
 	"granary.dev/granary/internal/connector/internal/httpapi"
-	"granary.dev/granary/internal/lazyregexp"
 )
 
 // message has the fields that the parser of Slack exports reads. It lacks reactions and the addresses of files, so
@@ -45,7 +45,7 @@ type named struct {
 	Name string `json:"name"`
 }
 
-var timestamp = lazyregexp.New(`^\d{9,10}\.\d{6}$`)
+var timestamp = regexp.MustCompile(`^\d{9,10}\.\d{6}$`)
 
 func parseTime(ts string) time.Time {
 	whole, _, _ := strings.Cut(ts, ".")
