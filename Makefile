@@ -193,7 +193,7 @@ generate: ## Generate code, permissions and the API reference from the protos
 	@GO="$(GO)" deploy/clients.sh generate
 	$(GO) run ./cmd/dev/permissions gateway/caller/permissions_gen.go
 	$(GO) run ./cmd/dev/reference .
-	$(GO) test ./cmd/internal/metrics -run ReferenceTables -update
+	$(GO) test ./cmd/internal/metrics -vet=off -run ReferenceTables -update
 	$(GO) test ./cmd/granary -count 1 -vet=off -run TestCLIReferenceIsUpToDate -update
 
 .PHONY: dashboards

@@ -6,8 +6,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+buf=$(go tool -n -modfile=tools/buf/go.mod buf) # finding it takes longer than a comparison
+
 compare() {
-	go tool -modfile=tools/buf/go.mod buf breaking proto --against "$2"
+	"$buf" breaking proto --against "$2"
 	echo "breaking: compatible with $1"
 }
 

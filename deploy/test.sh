@@ -136,38 +136,49 @@ provide_tools() {
 	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper ollama qdrant_engine keycloak kubernetes
 }
 
-integration_tier() {
-	start_beside end_to_end
+# The race detector makes a test five times slower. The integration tier runs these packages only with it.
+concurrent='/(granary/cluster|cluster/transport|actors/(grain|ingest|offload|ratelimit|sched|supervise|webhook)|gateway/(admission|audit|auth|caller)|internal/(breaker|cache|fair))$'
 
-	# This comes after the end-to-end tests have started, because they check the resident memory of servers.
+# concurrent_tests also repeats the concurrent tests of grains, the index and the embedded store with the detector.
+concurrent_tests() {
+	run "$module/cluster" -run '_P[15]$' # these measure memory, so they run without it
+	run_with_race_detector "$(grep -E "$concurrent" <<<"$selected")"
+	run_with_race_detector "$(packages ./actors ./internal/search ./storage/embedded)" \
+		-run 'AtOnce|Concurren|Conformance/Concurrency|Parallel|While|_(A1|E5)'
+}
+
+# smaller_runs are all that run beside the bulk of the packages. Each leaves a core idle while it starts and ends.
+smaller_runs() {
+	end_to_end
+
+	# This comes after the end-to-end tests, because they check the resident memory of servers.
 	trade_memory_for_speed
+	[ -n "${GRANARY_TEST_LONG:-}" ] || concurrent_tests
+}
 
-	# The driver of key services and the autoscaler are modules of their own.
-	if [ -z "${PACKAGES:-}" ]; then
-		(cd cmd/granary-kms && go_test ./...)
-		(cd cmd/granary-autoscaler && go_test ./...)
-	fi
+integration_tier() {
+	start_beside smaller_runs
+	trade_memory_for_speed
 
 	# The slowest packages start first, so that none is left running alone at the end.
 	local all rest
-	all=$(packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./... |
-		grep -vE '/deploy/(e2e|acceptance)$')
+	all=$(packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/{postgres,sealed,backup} \
+		./cmd/granary ./actors ./internal/pipeline/{transcribe,ocr,sandbox} ./... | grep -vE '/deploy/(e2e|acceptance)$')
 	rest=$(grep -vFx "$core_packages" <<<"$all")
 
-	# The race detector makes a test five times slower. The long tier pays that for all packages except those that
-	# start no goroutine. This tier runs the concurrent packages only with it. It repeats with it the concurrent
-	# tests of grains, the index and the embedded store. The tests of P1 and P5 measure memory, so they run without it.
+	# The long tier repeats all packages with the race detector, except those that start no goroutine.
 	if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 		local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
 		run "$rest" -skip "$released"
 		run_with_race_detector "$(grep -vE "$sequential" <<<"$all")"
 	else
-		local concurrent='/(granary/cluster|cluster/transport|actors/(grain|ingest|offload|ratelimit|sched|supervise|webhook)|gateway/(audit|auth|caller)|internal/(breaker|cache|fair))$'
 		run "$(grep -vE "$concurrent" <<<"$rest")" -skip "$released"
-		run "$module/cluster" -run '_P[15]$'
-		run_with_race_detector "$(grep -E "$concurrent" <<<"$all")"
-		run_with_race_detector "$(packages ./actors ./internal/search ./storage/embedded)" \
-			-run 'AtOnce|Concurren|Conformance/Concurrency|Parallel|While|_(A1|E5)'
+	fi
+
+	# The driver of key services and the autoscaler are modules of their own.
+	if [ -z "${PACKAGES:-}" ]; then
+		(cd cmd/granary-kms && go_test ./...)
+		(cd cmd/granary-autoscaler && go_test ./...)
 	fi
 
 	wait_beside

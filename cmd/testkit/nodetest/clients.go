@@ -178,7 +178,8 @@ func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 	}
 
 	// The stream replays the whole journal, which a loop over many documents must not do for each of them.
-	if d := get(); Terminal(d.GetState()) {
+	d := get()
+	if Terminal(d.GetState()) {
 		return d
 	}
 
@@ -189,12 +190,14 @@ func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 	}
 	defer func() { _ = stream.Close() }()
 
-	for {
-		if _, err := stream.Receive(); err != nil {
+	for !Terminal(d.GetState()) {
+		next, err := stream.Receive()
+		if err != nil {
 			t.Fatalf("watch %s: %v", kb, err)
 		}
-		if d := get(); Terminal(d.GetState()) {
-			return d
+		if next.GetEvent().GetRevision() > d.GetRevision() {
+			d = get()
 		}
 	}
+	return d
 }
