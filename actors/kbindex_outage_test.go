@@ -32,9 +32,9 @@ func TestALoadWaitsForTheStoredIndexButNotForever_P5(t *testing.T) {
 					time.Sleep(5 * time.Minute) // the index is unloaded
 					env.failIndexReads(name == "shards", outage)
 
-					before := env.faults.count("Chunks")
+					before := env.faults.count("VectorsByHash")
 					c.wantWord("day11x", "note11@1")
-					return env.faults.count("Chunks") - before
+					return env.faults.count("VectorsByHash") - before
 				}
 
 				usual := rowReadsDuring(0)
