@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -91,7 +92,7 @@ func (c *Config) validate() error {
 		return usageErrorf("--access cannot be combined with a rule for all records")
 	case c.UpdateMetadata && (c.Prune || c.Access != nil):
 		return usageErrorf("--update-metadata cannot be combined with --prune or an access rule")
-	case isColumnType(c.MediaType):
+	case declaresFraction(c.MediaType):
 		return usageErrorf("--type takes a media type; to set the type of a column, run `granary table declare`")
 	case c.Prune && c.IsStream:
 		return usageErrorf("--prune reads the records twice; save them to a file")
@@ -99,9 +100,10 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// isColumnType tells "discount=fraction" from a media type, which has an equals sign only in its parameters.
-func isColumnType(text string) bool {
-	return strings.Contains(text, "=") && !strings.Contains(text, ";")
+// declaresFraction recognizes the flag that converts a table, if it was passed to the import by mistake. Other column
+// types pass, because scripts for earlier releases may have them.
+func declaresFraction(mediaType string) bool {
+	return strings.HasSuffix(mediaType, "="+settings.FractionType)
 }
 
 // pageSize is how many documents one call can list or delete.
