@@ -39,8 +39,9 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		if !r.GetCount() && r.GetBatch() != "" {
 			out.StateCounts = kbread.CountBatch(g.kb, r.GetBatch())
 		}
-		if r.GetBatch() != "" &&
-			m.GetHeader().GetScopedCaller() == nil { // a token's filter and hidden fields hide more
+
+		// A reading may name fields that a scoped token hides, or that only records outside its filter have.
+		if r.GetBatch() != "" && m.GetHeader().GetScopedCaller() == nil {
 			out.Reading = records.ReadingProto(g.kb.TableReading(r.GetBatch()))
 		}
 	})

@@ -69,7 +69,7 @@ func (k *KB) applyTableRead(e *TableRead) {
 	t.readings = append(slices.Clip(kept), *e)
 }
 
-// forgetEmptyBatch lets a table start anew once its last record has left.
+// forgetEmptyBatch removes the reading of a batch that has no documents left.
 func (k *KB) forgetEmptyBatch(id string) {
 	if id != "" && k.Documents.batches[id] == nil {
 		k.Tables.removeReading(id)

@@ -8,7 +8,6 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/record"
-	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -28,7 +27,7 @@ func (b *bareNumbers) observe(t *storedTable) {
 	// A table of release 0.7.0 has no reading.
 	for _, d := range t.documents {
 		for key, text := range d.GetMetadata() {
-			if n, ok := celltext.LoneNumber(text); ok && n.Unit == "%" {
+			if isPercentText(text) {
 				b.scales[key] = kb.ScaleText
 			}
 		}

@@ -8,13 +8,13 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/records"
+	"granary.dev/granary/internal/search/filter"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -132,11 +132,10 @@ func (im *importer) storedScale(ctx context.Context, key string, in records.Perc
 		}
 
 		// Only later records may have the field.
-		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(clip.Bytes(key, maxShownBytes))
 		req := &v1.ListDocumentsRequest{
 			Parent:   im.KB,
 			Batch:    t.batch,
-			Filter:   `metadata : "` + quoted + `"`,
+			Filter:   "metadata : " + filter.Quote(clip.Bytes(key, maxShownBytes)),
 			PageSize: pageSize,
 		}
 		page, err := call(ctx, im.API, im.API.Docs.ListDocuments, req)
@@ -159,7 +158,7 @@ func guessScale(documents []*v1.Document, key string, in records.PercentColumn) 
 	hasNumbers := false
 	for _, d := range documents {
 		text := d.GetMetadata()[key]
-		if n, ok := celltext.LoneNumber(text); ok && n.Unit == "%" {
+		if isPercentText(text) {
 			return kb.ScaleText
 		}
 		if scale := d.GetTypedMetadata()[key].GetPercentScale(); scale != "" {
@@ -192,6 +191,11 @@ func guessScale(documents []*v1.Document, key string, in records.PercentColumn) 
 		return kb.ScaleFraction
 	}
 	return kb.ScaleNumber
+}
+
+func isPercentText(text string) bool {
+	n, ok := celltext.LoneNumber(text)
+	return ok && n.Unit == "%"
 }
 
 func median(numbers []float64) float64 { return slices.Sorted(slices.Values(numbers))[len(numbers)/2] }

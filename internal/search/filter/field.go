@@ -60,7 +60,7 @@ func (f Field) String() string {
 	case f.Kind != KindMetadata:
 		return fieldNames[f.Kind]
 	case strings.ContainsFunc(f.Key, func(r rune) bool { return !isWordRune(r, false) }):
-		return quotedKeyPrefix + quoteForFilter(f.Key)
+		return quotedKeyPrefix + Quote(f.Key)
 	}
 	return quotedKeyPrefix + f.Key
 }
@@ -70,12 +70,12 @@ func (f Field) FilterFor(value string) string {
 	if f.Kind == KindType && value == plainTextType { // = would select records too
 		return f.FilterForSpellings(value)
 	}
-	return f.String() + " = " + quoteForFilter(value)
+	return f.String() + " = " + Quote(value)
 }
 
 // FilterForSpellings is [Field.FilterFor] whatever the case and the spaces of the value.
 func (f Field) FilterForSpellings(value string) string {
-	return f.String() + " IS " + quoteForFilter(value)
+	return f.String() + " IS " + Quote(value)
 }
 
 // FilterForItemInRange is [Field.FilterForRange] for a field that may have lists.
@@ -83,7 +83,7 @@ func (f Field) FilterForItemInRange(from, to string) string {
 	if f.Kind != KindMetadata || from == "" || to == "" {
 		return f.FilterForRange(from, to)
 	}
-	return f.String() + " RANGE [" + quoteForFilter(from) + ", " + quoteForFilter(to) + "]"
+	return f.String() + " RANGE [" + Quote(from) + ", " + Quote(to) + "]"
 }
 
 // IsForVariedValues reports whether the filter for a facet's value allows for other spellings or for lists. Such a
@@ -97,17 +97,18 @@ func IsForVariedValues(field, filter string) bool {
 func (f Field) FilterForRange(from, to string) string {
 	var conditions []string
 	if from != "" {
-		conditions = append(conditions, f.String()+" >= "+quoteForFilter(from))
+		conditions = append(conditions, f.String()+" >= "+Quote(from))
 	}
 	if to != "" {
-		conditions = append(conditions, f.String()+" < "+quoteForFilter(to))
+		conditions = append(conditions, f.String()+" < "+Quote(to))
 	}
 	return strings.Join(conditions, " AND ")
 }
 
 var filterEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-func quoteForFilter(text string) string { return `"` + filterEscaper.Replace(text) + `"` }
+// Quote returns a text as a string literal of a filter.
+func Quote(text string) string { return `"` + filterEscaper.Replace(text) + `"` }
 
 // quotedKeyPrefix precedes a quoted metadata key.
 const quotedKeyPrefix = "metadata."
