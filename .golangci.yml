@@ -205,7 +205,7 @@ linters:
         breaker:
           files: ["**/internal/breaker/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, github.com/failsafe-go/failsafe-go, granary.dev/granary/client/backoff, granary.dev/granary/internal/fair]
+          allow: [$gostd, github.com/failsafe-go/failsafe-go, granary.dev/granary/client/backoff, granary.dev/granary/internal/fair, granary.dev/granary/internal/waits]
         protocol:
           files: ["**/cluster/protocol/*.go", "!$test"]
           deny:

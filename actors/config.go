@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -46,8 +47,8 @@ type Config struct {
 	ReceiptKey ed25519.PrivateKey
 	// Paused reports whether webhooks and scheduled syncs are on hold, see [storeapi.Pause]. It may be nil.
 	Paused func() bool
-	// Presence learns which tenants send requests. If it is nil, no tenant leaves a core to its neighbors.
-	Presence *fair.Presence
+	// Gate hands out the cores. Nil makes one that is not regulated, for tests.
+	Gate *fair.Gate
 
 	Storage
 	Ingestion
@@ -92,7 +93,7 @@ type Ingestion struct {
 	Fetcher    ingest.Fetcher
 	Sites      *site.Crawler
 	Sources    sourcesync.Sources // the other types of connectors
-	Slots      *sched.Scheduler
+	Slots      *sched.Slots
 
 	Transcription *ingest.Transcription // nil: recordings are refused
 	Describer     ingest.Describer      // nil: figures are not described
@@ -115,7 +116,7 @@ type Models struct {
 	Outage func() service.Outage
 	// EmbedSlots schedules calls to a remote embedder, so that keyword indexing does not wait for them.
 	// Nil means Slots.
-	EmbedSlots *sched.Scheduler
+	EmbedSlots *sched.Slots
 }
 
 // Membership is what grains know about the cluster. The zero value describes a single node.
@@ -163,7 +164,8 @@ type Tuning struct {
 }
 
 func (c *Config) setDefaults() {
-	c.ChildrenPerKB = cmp.Or(c.ChildrenPerKB, min(9, sched.DefaultSlots()+2))
+	c.ChildrenPerKB = cmp.Or(c.ChildrenPerKB, min(9, runtime.GOMAXPROCS(0)+3))
+	c.Gate = cmp.Or(c.Gate, fair.NewGate(runtime.GOMAXPROCS(0)))
 	c.Retry = cmp.Or(c.Retry, kb.DefaultRetry())
 	c.Tier = cmp.Or(c.Tier, settings.TierStarter)
 	c.EmbedSlots = cmp.Or(c.EmbedSlots, c.Slots)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -264,18 +263,9 @@ func TestHandOverReleasesSlots_B4(t *testing.T) {
 		}
 		synctest.Wait()
 		handOver(t, tc, a, b, time.Second)
-		var free []func()
-		for i := range 4 { // all slots, for different tenants because no single one gets all
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			release, err := a.slots.Acquire(ctx, fmt.Sprint("other", i), "kb", 4, sched.Work{})
-			cancel()
-			if err != nil {
-				t.Fatal("a slot is held after the hand-over")
-			}
-			free = append(free, release)
-		}
-		for _, f := range free {
-			f()
+		synctest.Wait()
+		if a.slots.Count().InUse > 0 {
+			t.Fatal("a slot is held after the hand-over")
 		}
 		for i := range 8 {
 			b.kb("notes").ready(fmt.Sprintf("d%d", i))

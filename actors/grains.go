@@ -54,6 +54,7 @@ func New(d Config) *Grains {
 		SingleNode: d.Owner.IsSingleNode(),
 		Logger:     d.Logger,
 		Now:        d.Now,
+		Gate:       d.Gate,
 		Format:     d.Format,
 		OnLongLoad: d.OnLongLoad,
 	}
@@ -92,9 +93,9 @@ func New(d Config) *Grains {
 		OnConsumption: d.OnConsumption,
 		Dispatcher:    g.newDispatcher(offered),
 	})
-	g.queues = sched.NewQueues(d.Presence)
+	g.queues = &sched.Queues{Gate: d.Gate}
 	if d.Slots != nil {
-		d.Slots.ShareCoresWith(g.queues)
+		d.Slots.ComputeOn(g.queues)
 	}
 	chunks, blobs := d.storesForRequests()
 	g.searcher = retrieval.NewSearcher(retrieval.Config{

@@ -34,7 +34,7 @@ type peer struct {
 	host       *host
 	gateway    grain.Asker          // routes searches over replicas
 	tune       func(*actors.Config) // applied by boot; may be nil
-	slots      *sched.Scheduler
+	slots      *sched.Slots
 
 	mu            sync.Mutex
 	id            protocol.NodeID
@@ -114,7 +114,7 @@ func (p *peer) boot() {
 		"node",
 		p.id.Name,
 	)
-	p.slots = sched.NewScheduler(4)
+	p.slots = sched.NewSlots("", 3)
 	deps := actors.Config{
 		ReceiptKey: receiptKey(),
 		Node:       p.id.Name,

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
 	"granary.dev/granary/internal/search"
@@ -46,6 +48,7 @@ type testEnv struct {
 	points    *storagetest.Memory
 	node      *cluster.Node
 	grains    *actors.Grains
+	gate      *fair.Gate
 	cache     *cache.Cache
 	memory    *search.Memory // of the indexes; nil without envOptions.indexBytes
 	unshare   func()
@@ -140,6 +143,7 @@ func (env *testEnv) start() {
 		grainAsker = env.opts.asker(ask)
 	}
 	log := slog.New(slog.NewTextHandler(testWriter{env.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	env.gate = fair.NewGate(runtime.GOMAXPROCS(0))
 	deps := actors.Config{
 		ReceiptKey:    receiptKey(),
 		Node:          "node-1",
@@ -147,6 +151,7 @@ func (env *testEnv) start() {
 		WebhookSender: env.receiver,
 		Logger:        log,
 		Tier:          env.opts.tier,
+		Gate:          env.gate,
 		Meters:        env.rateLimiters(),
 		Storage: actors.Storage{
 			Receipts:  env.store,
@@ -166,11 +171,11 @@ func (env *testEnv) start() {
 			Parser:  fakeParser{f},
 			Fetcher: fakeFetcher{f},
 			Sites:   site.New(env.web),
-			Slots:   sched.NewScheduler(orDefault(env.opts.slots, 4)),
+			Slots:   sched.NewSlots("", max(1, orDefault(env.opts.slots, 4)-1)),
 		},
 		Models: actors.Models{
 			Embedder:   fakeEmbedder{f: f},
-			EmbedSlots: sched.NewScheduler(orDefault(env.opts.slots, 4)),
+			EmbedSlots: sched.NewSlots("", max(1, orDefault(env.opts.slots, 4)-1)),
 			Outage:     env.opts.outage,
 			Reranker:   env.opts.reranker,
 		},

@@ -25,7 +25,7 @@ func (g *Grains) newDispatcher(offered *models.Set) *offload.Dispatcher {
 		Models:       offered,
 		Slots:        g.cfg.Slots,
 		OfferedSlots: o.OfferedSlots,
-		IsSearching:  func() bool { return g.searcher.Busy() },
+		IsSaturated:  g.cfg.Gate.IsSaturated,
 		Logger:       g.cfg.Logger,
 	})
 	return offload.NewDispatcher(o.Network, g.steps)

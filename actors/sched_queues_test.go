@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/fair"
 )
 
 // createNeighbor creates a knowledge base of another tenant, with one document about a word.
@@ -44,16 +44,16 @@ func TestAFullQueueRejectsItsTenantAndServesOthers_B6(t *testing.T) {
 		noisy, quiet := env.createFilled("notes", "alpha"), env.createNeighbor("beta")
 
 		goOn := env.faults.stall("Query") // the model runs in the process, and so holds a slot
-		finish := noisy.startSearches(sched.MaxRequests)
+		finish := noisy.startSearches(fair.MaxRequests)
 
 		_, err := noisy.search("one more")
 		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeResourceExhausted ||
-			e.RetryAfter <= 0 || e.Metadata["queue"] != sched.QueueSearch {
+			e.RetryAfter <= 0 || e.Metadata["queue"] != "search" {
 			t.Errorf("a search beyond the limit: %v", err)
 		}
 
 		quiet.wantWord("beta", "doc@1")
-		if s := env.grains.Stats().Queues[sched.QueueSearch]; s.Holding+s.Waiting != sched.MaxRequests {
+		if s := env.gate.Search.Stats(); s.Holding+s.Waiting != fair.MaxRequests {
 			t.Errorf("the neighbor did not overtake all searches: %+v", s)
 		}
 
@@ -92,7 +92,7 @@ func TestASearchHoldsNoSlotWhileItWaitsForAServer_B6(t *testing.T) {
 				if got := resultIfDone(search); got != nil {
 					t.Fatalf("the search did not wait: %v", got.err)
 				}
-				if s := env.grains.Stats().Queues[sched.QueueSearch]; s.Holding != 0 {
+				if s := env.gate.Search.Stats(); s.Holding != 0 {
 					t.Errorf("while it waits: %+v", s)
 				}
 

@@ -7,7 +7,6 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -27,7 +26,6 @@ type Stats struct {
 	Permits sched.PermitStats
 	Slots   sched.SlotStats
 	Steps   offload.Stats
-	Queues  map[string]fair.Stats // of requests, by name
 
 	Indexes    search.MemoryStats
 	Backfills  int64 // of the rescoring model
@@ -59,16 +57,15 @@ func (g *Grains) Stats() Stats {
 		GivenUp:              w.GivenUp,
 		Indexes:              g.cfg.Indexes.Stats(),
 		Backfills:            g.kbs.Indexes.Backfills(),
-		Queues:               g.queues.Stats(),
 		Permits:              g.permits.Stats(),
 		Connectors:           g.syncs.Stats(),
 		Replicas:             g.kbs.Replication.Stats(),
 	}
 	if g.cfg.Slots != nil {
-		s.Slots = g.cfg.Slots.Stats()
+		s.Slots = g.cfg.Slots.Count()
 	}
 	if g.cfg.EmbedSlots != g.cfg.Slots {
-		e := g.cfg.EmbedSlots.Stats()
+		e := g.cfg.EmbedSlots.Count()
 		s.Slots.Total, s.Slots.InUse, s.Slots.Waiting = s.Slots.Total+e.Total, s.Slots.InUse+e.InUse, s.Slots.Waiting+e.Waiting
 	}
 	if d := g.pipeline.Dispatcher; d != nil {

@@ -3,10 +3,9 @@ package cluster
 import (
 	"context"
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
-
-	"granary.dev/granary/internal/cores"
 )
 
 const (
@@ -55,7 +54,7 @@ func (v *processStats) sample(took, used time.Duration) {
 	if took <= 0 {
 		return
 	}
-	now := float64(used) / float64(took) / float64(cores.Count())
+	now := float64(used) / float64(took) / float64(runtime.GOMAXPROCS(0))
 	weight := 1 - math.Exp(-took.Seconds()/loadWindow.Seconds())
 	v.loadBits.Store(math.Float64bits(v.load() + weight*(now-v.load())))
 }

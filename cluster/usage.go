@@ -1,6 +1,8 @@
 package cluster
 
-import "granary.dev/granary/internal/cores"
+import (
+	"runtime"
+)
 
 // Usage is what one grain uses of its node.
 type Usage struct {
@@ -27,7 +29,7 @@ func (s *membership) measureGrains() map[Identity]grainLoad {
 	for _, u := range usage {
 		usedCores += u.Cores
 	}
-	loadPerCore := maxOverhead / float64(cores.Count())
+	loadPerCore := maxOverhead / float64(runtime.GOMAXPROCS(0))
 	if usedCores > 0 {
 		loadPerCore = min(loadPerCore, s.load()/usedCores)
 	}

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"granary.dev/granary/gateway/admission"
 )
 
 // maxRequestValues bounds the fields, list items and map entries of one request message. Two bytes on
@@ -32,6 +34,8 @@ func (c boundedCodec) UnmarshalRead(ctx context.Context, src io.Reader, msg any)
 			return err
 		}
 	}
+	defer admission.PaceDecoding(ctx, data.Len())()
+
 	if m, ok := msg.(proto.Message); ok && data.Len() > maxRequestValues {
 		var values int
 		if c.Name() == "json" {
@@ -42,6 +46,11 @@ func (c boundedCodec) UnmarshalRead(ctx context.Context, src io.Reader, msg any)
 		if values > maxRequestValues {
 			return errTooManyValues
 		}
+	}
+
+	// The wrapped codec would first copy the message into a buffer that doubles.
+	if m, ok := msg.(proto.Message); ok && c.Name() == connect.CodecNameProto {
+		return proto.Unmarshal(data.Bytes(), m)
 	}
 	return c.StableCodec.UnmarshalRead(ctx, data, msg)
 }

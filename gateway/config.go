@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"granary.dev/granary/gateway/admission"
@@ -27,6 +28,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/tracing"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -51,6 +53,8 @@ type Config struct {
 	Verifier caller.Verifier
 	// UploadKey signs the tokens of multipart uploads: at least 32 random bytes, the same on all nodes.
 	UploadKey caller.Secret
+	// Gate hands out the node's cores. Nil makes one for the gateway alone.
+	Gate *fair.Gate
 
 	Access
 	TenantAPI
@@ -225,6 +229,9 @@ func (c *Config) complete() error {
 	}
 	if c.Grace < 0 {
 		problems = append(problems, errors.New("gateway: Grace is negative"))
+	}
+	if c.Gate == nil {
+		c.Gate = fair.NewGate(runtime.GOMAXPROCS(0))
 	}
 	if c.RequestMemory <= 0 {
 		c.RequestMemory = defaultRequestMemory

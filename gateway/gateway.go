@@ -89,12 +89,13 @@ func New(cfg Config) (*Gateway, error) {
 		RefuseUnknownTenants: cfg.RefuseUnknownTenants,
 		PasswordsDisabled:    cfg.Passwords.Disabled,
 	}, g.log)
-	g.admission = admission.New(cfg.RequestMemory, cfg.Spool, g.memoryAccountOf)
+	g.admission = admission.New(cfg.RequestMemory, cfg.Spool, cfg.Gate, g.memoryAccountOf)
 	g.backend = &service.Backend{
 		Auth:      g.auth,
 		Grains:    cfg.Grains,
-		Blobs:     cfg.Blobs,
+		Blobs:     service.PacedBlobs{Blobs: cfg.Blobs, Gate: cfg.Gate},
 		FileStore: cfg.Files,
+		Gate:      cfg.Gate,
 		UploadKey: cfg.UploadKey,
 		MaxUpload: cfg.MaxUpload,
 		Allows:    cfg.Allows,
@@ -133,7 +134,8 @@ func (g *Gateway) Handler() http.Handler { return g.handler }
 // apiServer holds the RPCs that need a tenant's credential.
 func (g *Gateway) apiServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.auth.Authenticate, g.refuseWhenFull, reserveMemory, g.validate, receiveUpload, g.cacheReads)
+		g.deadline, g.auth.Authenticate, g.noticeSearches, g.refuseWhenFull, reserveMemory, g.validate,
+		receiveUpload, g.cacheReads)
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	members.Register(s, g.backend, members.Config{
 		Passwords:     g.cfg.Passwords,

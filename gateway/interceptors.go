@@ -219,3 +219,14 @@ func (g *Gateway) boundConnections(next http.Handler) http.Handler {
 
 // maxImportTime is how long an import may take.
 const maxImportTime = 6 * time.Hour
+
+// noticeSearches makes the background work of this node yield to searches, also if another node owns their knowledge
+// base. Other calls may belong to an import, which only the owner knows.
+func (g *Gateway) noticeSearches(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
+		if strings.HasPrefix(spec.Procedure, "/"+granaryv1connect.SearchServiceName+"/") {
+			g.cfg.Gate.Notice(caller.FromContext(ctx).Principal.Tenant)
+		}
+		return next(ctx, spec, stream)
+	}
+}

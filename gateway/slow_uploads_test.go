@@ -22,6 +22,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -242,7 +243,8 @@ func TestAnImportKeepsArrivingWhileItWaits_B6(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		handler := admission.New(spoolTestMemory, &fakeSpool{maxFile: 1 << 20}, nil).Handler(http.HandlerFunc(serve))
+		controller := admission.New(spoolTestMemory, &fakeSpool{maxFile: 1 << 20}, fair.NewGate(2), nil)
+		handler := controller.Handler(http.HandlerFunc(serve))
 
 		var imports sync.WaitGroup
 		for i := range time.Duration(3) {

@@ -106,17 +106,15 @@ func (r *Reader) split(
 	if same {
 		return chunks, nil
 	}
-	release, err := r.job.Pipeline.Slots.Acquire(
-		ctx,
-		r.scope.Tenant,
-		r.id.ID,
-		r.job.MaxSlots,
-		sched.Work{Stage: sched.StageParse},
-	)
+
+	work := sched.Work{Tenant: r.scope.Tenant, KB: r.id.ID, Limit: r.job.MaxSlots, Priority: sched.PriorityPreview}
+	slot := r.job.Pipeline.Slots.New(ctx, work)
+	err := slot.Take()
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer slot.Release()
+
 	if chunks, err = chunk.Split(parsed, o); err == nil {
 		markdown.SetMedia(parsed.Blocks, chunks)
 		r.cacheChunks(s, o, chunks, parsed)

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -55,6 +56,7 @@ type Config struct {
 	Owner    Ownership
 	Logger   *slog.Logger
 	Now      func() time.Time
+	Gate     *fair.Gate
 
 	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous
 	// release may share the store.

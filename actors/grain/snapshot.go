@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 )
 
 // Frozen is a state that any goroutine may save.
@@ -63,10 +64,28 @@ func (s *Frozen) Save(
 			return err
 		}
 	}
-	if at.State, err = s.Encode(); err != nil {
+	return savePart(ctx, store, fence, at, s.Encode)
+}
+
+// savePart encodes and stores a snapshot or one of its parts. Both steps compute for milliseconds.
+func savePart(
+	ctx context.Context,
+	store storeapi.Store,
+	fence storeapi.Fence,
+	part storeapi.Snapshot,
+	encode func() ([]byte, error),
+) (err error) {
+	if err := fair.Checkpoint(ctx); err != nil {
 		return err
 	}
-	return store.SaveSnapshot(ctx, fence, at)
+	if part.State, err = encode(); err != nil {
+		return err
+	}
+
+	if err := fair.Checkpoint(ctx); err != nil {
+		return err
+	}
+	return store.SaveSnapshot(ctx, fence, part)
 }
 
 func (s *Frozen) saveParts(
@@ -88,11 +107,7 @@ func (s *Frozen) saveParts(
 		if _, found := slices.BinarySearch(stored, p.Name); found && !s.Overwrite {
 			continue
 		}
-		data, err := p.Encode()
-		if err == nil {
-			err = store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: seq, Part: p.Name, State: data})
-		}
-		if err != nil {
+		if err := savePart(ctx, store, fence, storeapi.Snapshot{Seq: seq, Part: p.Name}, p.Encode); err != nil {
 			return nil, err
 		}
 	}
@@ -109,7 +124,17 @@ func (c *Core) SnapshotPosition() storeapi.Snapshot {
 func (c *Core) save(fence storeapi.Fence, snap storeapi.Snapshot, state *Frozen, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	err := state.Save(ctx, c.cfg.Store, fence, snap)
+	c.reportSave(fence, state.Save(ctx, c.cfg.Store, fence, snap))
+}
+
+// saveInBackground stores a snapshot for which no hand-off waits.
+func (c *Core) saveInBackground(ctx context.Context, fence storeapi.Fence, at storeapi.Snapshot, state *Frozen) error {
+	return c.cfg.Gate.Run(ctx, fence.Identity.Tenant, func(ctx context.Context) error {
+		return state.Save(ctx, c.cfg.Store, fence, at)
+	})
+}
+
+func (c *Core) reportSave(fence storeapi.Fence, err error) {
 	if err != nil {
 		c.Log().Warn("saving the snapshot failed", "error", err)
 	}
@@ -145,14 +170,18 @@ func (c *Core) saveIfTime(fence storeapi.Fence, snap storeapi.Snapshot, state *F
 
 // Checkpoint saves a snapshot in the background if the next load would replay at least every events.
 func (c *Core) Checkpoint(every int64) {
-	if c.committed-c.snapshot < every || !c.AllCommitted() || c.phase != phaseActive {
+	if c.committed-c.snapshot < every || !c.AllCommitted() || c.phase != phaseActive || c.isSaving() {
 		return
 	}
 	if state := c.grain.Freeze(); state != nil {
 		snap := c.SnapshotPosition()
 		c.snapshot = snap.Seq // prevents concurrent saves; the next checkpoint makes up for a failure
 		fence := c.fence
-		c.saveInOrder(func() { c.save(fence, snap, state, loadTimeout) })
+		c.saveInOrder(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
+			defer cancel()
+			c.reportSave(fence, c.saveInBackground(ctx, fence, snap, state))
+		})
 	}
 }
 
@@ -183,10 +212,20 @@ func (c *Core) ReplaceSnapshot(ctx context.Context, state *Frozen, done func(err
 		}
 
 		if err == nil {
-			err = state.Save(ctx, c.cfg.Store, fence, at)
+			err = c.saveInBackground(ctx, fence, at, state)
 		}
 		done(err)
 	})
+}
+
+// isSaving reports whether a background save has yet to end. Checkpoints would otherwise pile up behind a slow one.
+func (c *Core) isSaving() bool {
+	select {
+	case <-c.lastSave:
+		return false
+	default:
+		return c.lastSave != nil
+	}
 }
 
 // saveInOrder runs a save in the background, after the earlier ones. A slow one could otherwise store a page that an

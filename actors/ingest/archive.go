@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/unpack"
 )
@@ -54,7 +55,7 @@ func (j *Job) expandArchive(
 	}
 	e := &expansion{job: j, paths: map[string]bool{}}
 	defer e.close(ctx)
-	e.slot, err = j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority})
+	e.slot, err = j.holdSlot(ctx, sched.PriorityKeywords)
 	if err == nil {
 		warnings, err = e.run(ctx, source)
 	}
@@ -99,6 +100,10 @@ func (e *expansion) run(ctx context.Context, source kb.Source) (warnings []strin
 
 // store writes a member to a blob, and commits the batch if it is full.
 func (e *expansion) store(ctx context.Context, m unpack.Member) error {
+	if err := fair.Checkpoint(e.slot.Context()); err != nil {
+		return err
+	}
+
 	j := e.job
 	w, err := j.Pipeline.Blobs.CreateBlob(ctx, j.Scope.Tenant)
 	if err != nil {

@@ -104,17 +104,14 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 	const perSlot = 32 // documents between two turns in the fair queue
 	var attempts []storeapi.AttemptChunks
 	for part := range slices.Chunk(items, perSlot) {
-		held, err := lead.holdSlot(
-			ctx,
-			sched.Work{Stage: sched.StageParse, Bytes: sourceBytes(part), LowPriority: lead.LowPriority},
-		)
+		held, err := lead.holdSlot(ctx, sched.PriorityKeywords)
 		if err != nil {
 			return nil, err
 		}
 		func() {
 			defer held.Release()
 			for _, item := range part {
-				if d := item.Doc; item.chunk(ctx, sources[d.Source.Blob], held) {
+				if d := item.Doc; item.chunk(held.Context(), sources[d.Source.Blob], held) {
 					chunked = append(chunked, item)
 					attempts = append(attempts, storeapi.AttemptChunks{
 						ID:       d.Attempt,
@@ -128,13 +125,6 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 	}
 	defer lead.Pipeline.ObserveStep(ctx, StepChunks, time.Now())
 	return chunked, lead.Pipeline.Chunks.AddAttempts(ctx, lead.Fence, lead.Scope, attempts)
-}
-
-func sourceBytes(items []*batchItem) (n int64) {
-	for _, item := range items {
-		n += item.Doc.Source.Size
-	}
-	return n
 }
 
 // chunk reports whether the source gave chunks. It rejects binary formats.
@@ -255,15 +245,11 @@ func verifyVectors(ctx context.Context, lead *Job, rows []storeapi.Chunk) error 
 }
 
 func buildBatchSegment(ctx context.Context, lead *Job, items []*batchItem) (*search.Segment, error) {
-	release, err := lead.acquireSlot(ctx, lead.Pipeline.Slots, sched.Work{
-		Stage:       sched.StageAnalyze,
-		Bytes:       sourceBytes(items),
-		LowPriority: lead.LowPriority,
-	})
+	slot, err := lead.holdSlot(ctx, sched.PriorityKeywords)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer slot.Release()
 	defer lead.Pipeline.ObserveStep(ctx, StepKeywords, time.Now())
 	docs := make([]search.SegmentDoc, len(items))
 	for i, item := range items {

@@ -51,7 +51,7 @@ func (j *Job) recordCost(p phase, chunks, units int, s sample) {
 }
 
 // parallelism returns how many tasks of one tenant run at a time on this node.
-func (p *Pipeline) parallelism() int { return p.EmbedSlots.TenantSlots() }
+func (p *Pipeline) parallelism() int { return p.EmbedSlots.PerTenant() }
 
 // record adds a measurement. units are tokens for phaseEmbed, and chunks otherwise. A calibration
 // measurement is ignored once real documents have been measured.

@@ -328,16 +328,15 @@ func (j *Job) admit(ctx context.Context, texts int) (int, error) {
 	return texts, nil
 }
 
-// embedWithSlot embeds texts on this node, in one of at most limit slots of the tenant. The embedder may yield the
-// slot during a long batch.
-func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input, limit int) ([]pipeline.Embedding, error) {
-	slot := j.newSlot(ctx, j.Pipeline.EmbedSlots, limit, j.embedWork(in))
+// embedWithSlot embeds texts on this node. The embedder may yield the slot during a long batch.
+func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
+	slot := j.newSlot(ctx, j.Pipeline.EmbedSlots, sched.PriorityEmbedding)
 	defer slot.Release()
 	if err := slot.Take(); err != nil {
 		return nil, err
 	}
 
-	return j.callEmbedder(embed.WithYield(ctx, func(context.Context) error { return slot.Requeue() }), in)
+	return j.callEmbedder(embed.WithYield(slot.Context(), func(context.Context) error { return slot.Requeue() }), in)
 }
 
 // embedCoalesced combines the texts into one request with those of other documents of the knowledge base.
@@ -354,7 +353,8 @@ func (j *Job) embedCoalesced(
 		Texts:    in,
 		MaxBatch: EmbedBatch,
 		Acquire: func(ctx context.Context) (func(), error) {
-			return j.Pipeline.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, j.embedWork(in))
+			slot := j.Pipeline.EmbedSlots.New(ctx, j.work(sched.PriorityEmbedding))
+			return slot.Release, slot.Take()
 		},
 		Embed: func(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 			j.watch.start()
@@ -394,18 +394,9 @@ func (j *Job) awaitRateLimit(ctx context.Context) error {
 	})
 }
 
-func (j *Job) embedWork(in []embed.Input) sched.Work {
-	w := embeddingWork(in)
-	w.LowPriority = j.LowPriority
-	return w
-}
-
-// embeddingWork describes the scheduler task that embeds in, up to the point where it yields its slot.
-func embeddingWork(in []embed.Input) sched.Work {
-	w := sched.Work{Stage: sched.StageEmbed}
+func textBytes(in []embed.Input) (n int) {
 	for _, i := range in {
-		w.Bytes += int64(len(i.Text))
+		n += len(i.Text)
 	}
-	w.Bytes = min(w.Bytes, embed.YieldBytes)
-	return w
+	return n
 }

@@ -36,11 +36,13 @@ func (j *Job) MeasureParse(
 	ctx context.Context,
 	source kb.Source,
 ) (*pipeline.Parsed, []pipeline.Chunk, time.Duration, error) {
-	held, err := j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size})
+	held, err := j.holdSlot(ctx, sched.PriorityPreview)
 	if err != nil {
 		return nil, nil, 0, err
 	}
 	defer held.Release()
+	ctx = held.Context()
+
 	w := j.Pipeline.costs.newStopwatch()
 	w.start()
 	defer w.stop()
@@ -220,15 +222,15 @@ func (j *Job) calibrate(ctx context.Context, concurrency int, sampleTexts func()
 // measureEmbedding embeds texts in one of the tenant's slots, records the time and discards the vectors.
 func (j *Job) measureEmbedding(ctx context.Context, in []embed.Input) (ok bool) {
 	p := j.Pipeline
-	release, err := p.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, embeddingWork(in))
-	if err != nil {
+	slot := p.EmbedSlots.New(ctx, j.work(sched.PriorityPreview))
+	if slot.Take() != nil {
 		return false
 	}
-	defer release()
+	defer slot.Release()
 	w := p.costs.newStopwatch()
 	w.start()
 	defer w.stop()
-	if _, err = j.Model.Embedder.Passages(ctx, in); err != nil {
+	if _, err := j.Model.Embedder.Passages(ctx, in); err != nil {
 		return false
 	}
 	s := w.takeSample()

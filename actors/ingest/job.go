@@ -45,9 +45,10 @@ type Job struct {
 	MaxDescriptions int // pictures that the LLM describes; 0: none
 	Vision          Vision
 
-	Chunked     *Chunked // from an earlier run of the attempt; nil: read from the store
-	LowPriority bool     // no user is waiting for the document
-	Batchable   bool     // the document is part of a backlog, so its writes may be batched
+	Chunked       *Chunked // from an earlier run of the attempt; nil: read from the store
+	LowPriority   bool     // no user is waiting for the document
+	IsSmallUpload bool     // it counts as a request
+	Batchable     bool     // the document is part of a backlog, so its writes may be batched
 
 	members    map[string]bool // paths of the files of an archive
 	supplied   [][]float32     // the vectors that came with the chunks; nil: none
@@ -153,28 +154,31 @@ func (j *Job) awaitDecision(ctx context.Context, decided <-chan bool) error {
 	}
 }
 
-// acquireSlot waits for a slot of any scheduler.
-func (j *Job) acquireSlot(ctx context.Context, slots *sched.Scheduler, w sched.Work) (release func(), err error) {
-	slot := j.newSlot(ctx, slots, j.MaxSlots, w)
-	return slot.Release, slot.Take()
+// work describes a task of the job. stage is its priority in an ordinary run.
+func (j *Job) work(stage sched.Priority) sched.Work {
+	w := sched.Work{Tenant: j.Scope.Tenant, KB: j.KB, Limit: j.MaxSlots, Priority: stage}
+	switch {
+	case j.LowPriority:
+		w.Priority = sched.PriorityReindex
+	case j.IsSmallUpload && (stage != sched.PriorityEmbedding || j.Chunked != nil && len(j.Chunked.Rows) <= EmbedBatch):
+		w.Priority = sched.PrioritySmallUpload
+	}
+	return w
 }
 
-// newSlot returns a slot that is not held yet. limit bounds the tenant's concurrent tasks.
-func (j *Job) newSlot(ctx context.Context, slots *sched.Scheduler, limit int, w sched.Work) *sched.Slot {
-	return sched.NewSlot(func() (func(), error) {
-		// The wait is not counted as processing time.
+// newSlot returns a slot that is not held yet. Waits for it do not count as processing time.
+func (j *Job) newSlot(ctx context.Context, slots *sched.Slots, stage sched.Priority) *sched.Slot {
+	w := j.work(stage)
+	w.OnWait = func() func() {
 		j.watch.stop()
-		defer j.watch.start()
-
-		release, err := slots.Acquire(ctx, j.Scope.Tenant, j.KB, limit, w)
-		w = w.Resumed()
-		return release, err
-	})
+		return j.watch.start
+	}
+	return slots.New(ctx, w)
 }
 
 // holdSlot waits for a processing slot.
-func (j *Job) holdSlot(ctx context.Context, w sched.Work) (*sched.Slot, error) {
-	slot := j.newSlot(ctx, j.Pipeline.Slots, j.MaxSlots, w)
+func (j *Job) holdSlot(ctx context.Context, stage sched.Priority) (*sched.Slot, error) {
+	slot := j.newSlot(ctx, j.Pipeline.Slots, stage)
 	return slot, slot.Take()
 }
 
@@ -241,11 +245,11 @@ func (j *Job) buildKeywordIndex(
 	content kb.Content,
 	chunks []pipeline.Chunk,
 ) (*search.Segment, error) {
-	release, err := j.acquireSlot(ctx, j.Pipeline.Slots, analyzeWork(chunks))
+	slot, err := j.holdSlot(ctx, sched.PriorityKeywords)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer slot.Release()
 
 	start := time.Now()
 	doc := storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)
@@ -254,14 +258,6 @@ func (j *Job) buildKeywordIndex(
 		j.Pipeline.ObserveStep(ctx, StepKeywords, start)
 	}
 	return s, err
-}
-
-func analyzeWork(chunks []pipeline.Chunk) sched.Work {
-	w := sched.Work{Stage: sched.StageAnalyze}
-	for _, c := range chunks {
-		w.Bytes += int64(len(c.Text))
-	}
-	return w
 }
 
 func (j *Job) attempt() storeapi.Attempt {

@@ -54,7 +54,7 @@ func newFixture(t *testing.T) *fixture {
 	})
 	f := &fixture{t: t, store: store, onReport: func(any) {},
 		doc: kb.Document{ID: "d1", Version: 1, Attempt: "a1", Source: kb.Source{URL: "https://example.test/manual.md"}}}
-	slots := sched.NewScheduler(2)
+	slots := sched.NewSlots("", 1)
 	f.pipeline = NewPipeline(Config{
 		Blobs:      store,
 		Chunks:     store,
@@ -231,7 +231,7 @@ func TestParseFailureFailsTheRunWithItsReason(t *testing.T) {
 	if got.Stage != "parse" || got.Reason != "ENCRYPTED" || got.Message != "the file has a password" || got.Retryable {
 		t.Errorf("error = %+v, want the parser's permanent error", got)
 	}
-	if used := f.pipeline.Slots.Stats().InUse; used != 0 {
+	if used := f.pipeline.Slots.Count().InUse; used != 0 {
 		t.Errorf("%d slots are still in use", used)
 	}
 }

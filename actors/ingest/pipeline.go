@@ -96,13 +96,13 @@ type Config struct {
 	Parser   Parser
 	Renderer Renderer // nil: none
 	Fetcher  Fetcher
-	Slots    *sched.Scheduler
+	Slots    *sched.Slots
 	// NewScratch creates the temporary files for unpacking an archive. If it is nil, archives are refused.
 	NewScratch func() (unpack.Scratch, error)
 	// Transcription turns recordings into text. If it is nil, they are refused.
 	Transcription *Transcription
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.
-	EmbedSlots *sched.Scheduler
+	EmbedSlots *sched.Slots
 	Meters     Meters    // nil: vector operations are not limited
 	Describer  Describer // nil: figures are not described
 	// VerifyFence returns [storeapi.ErrFenced] if the knowledge base has another owner by now.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/offload"
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -21,16 +20,12 @@ const (
 	minOffloadedPassages = 1 << 10 // with the built-in model
 )
 
-// BackgroundSlots returns how many CPUs a host gives to work that none of its own users waits for. One stays free for
-// searches and new documents.
-func BackgroundSlots() int { return max(1, cores.Count()-1) }
-
-func (j *Job) requester(ownerSlots int) offload.Requester {
+func (j *Job) requester() offload.Requester {
 	return offload.Requester{
 		Tenant:      j.Scope.Tenant,
 		KB:          j.KB,
 		MaxSlots:    j.MaxSlots,
-		OwnerSlots:  ownerSlots,
+		OwnerSlots:  j.Pipeline.Slots.PerTenant(),
 		LowPriority: j.LowPriority,
 	}
 }
@@ -47,7 +42,7 @@ func (j *Job) parseAnywhere(ctx context.Context, source kb.Source, local offload
 	j.reportStage(kb.StateParsing, 0)
 
 	// A scan leaves the tenant's last permit to a new document.
-	requester := j.requester(j.Pipeline.Slots.TenantSlots())
+	requester := j.requester()
 	if limit := j.MaxSlots - 1; limit > 1 && j.Permit != nil {
 		requester.BorrowPermit = func(ctx context.Context) (func(), error) { return j.Permit.Borrow(ctx, limit) }
 	}
@@ -93,19 +88,14 @@ func (j *Job) embedAnywhere(ctx context.Context, in []embed.Input) ([]pipeline.E
 	}
 
 	isBackground := j.Model.Interim != nil
-	isCheap := !isBackground && embeddingWork(in).Bytes < minOffloadedPassages
+	isCheap := !isBackground && textBytes(in) < minOffloadedPassages
 	if j.Pipeline.Dispatcher == nil || !j.Model.IsInProcess() || isCheap {
-		return j.embedWithSlot(ctx, in, j.MaxSlots)
+		return j.embedWithSlot(ctx, in)
 	}
 
-	// The additional runs for other nodes must not take the owner's free CPU.
-	ownerSlots := j.Pipeline.EmbedSlots.TenantSlots()
-	if isBackground {
-		ownerSlots = BackgroundSlots()
-	}
 	local := func() ([]pipeline.Embedding, error) {
 		j.offloaded = false
-		return j.embedWithSlot(ctx, in, min(j.MaxSlots, ownerSlots))
+		return j.embedWithSlot(ctx, in)
 	}
 
 	defer j.Profile.Begin(offload.InStep)()
@@ -114,7 +104,7 @@ func (j *Job) embedAnywhere(ctx context.Context, in []embed.Input) ([]pipeline.E
 
 	began := time.Now()
 	j.offloaded = true
-	embeddings, err := j.Pipeline.Dispatcher.Embed(ctx, j.requester(ownerSlots), j.Model.Name(), in, local)
+	embeddings, err := j.Pipeline.Dispatcher.Embed(ctx, j.requester(), j.Model.Name(), in, local)
 	if err == nil && j.offloaded {
 		j.Pipeline.ObserveStep(ctx, StepVectors, began)
 	}

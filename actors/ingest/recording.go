@@ -39,7 +39,7 @@ type Transcriber interface {
 // Transcription is a node's transcriber, and the slots that limit how many recordings it works on.
 type Transcription struct {
 	Transcriber
-	Slots *sched.Scheduler
+	Slots *sched.Slots
 }
 
 // transcriptKey is the key of a transcript in a source's derived text.
@@ -167,18 +167,17 @@ func (r *recording) transcribe(ctx context.Context, length time.Duration) error 
 	j, service := r.job, r.job.Pipeline.Transcription
 	defer j.Profile.Begin(offload.InService)()
 
-	work := sched.Work{Stage: sched.StageParse, Bytes: r.request.Size, LowPriority: j.LowPriority}
-	release, err := j.acquireSlot(ctx, service.Slots, work)
-	if err != nil {
+	slot := j.newSlot(ctx, service.Slots, sched.PriorityKeywords)
+	if err := slot.Take(); err != nil {
 		return err
 	}
-	defer release()
+	defer slot.Release()
 
 	// A running stopwatch would take a share of the time of this node's other work.
 	j.watch.stop()
 
 	began := time.Now()
-	err = service.Transcribe(ctx, r.opener(ctx), length, &r.transcript, func() error {
+	err := service.Transcribe(ctx, r.opener(ctx), length, &r.transcript, func() error {
 		data, err := json.Marshal(r.transcript)
 		if err != nil {
 			return err

@@ -176,8 +176,7 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 
 // parse parses the source on any node, and chunks it.
 func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
-	work := sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority}
-	slot := j.newSlot(ctx, j.Pipeline.Slots, j.MaxSlots, work)
+	slot := j.newSlot(ctx, j.Pipeline.Slots, sched.PriorityKeywords)
 	defer slot.Release()
 
 	began := time.Now()
@@ -189,7 +188,7 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 			began = time.Now()
 		}
 
-		parsed, err := j.parseBlob(ctx, source.Blob, plan, slot)
+		parsed, err := j.parseBlob(slot.Context(), source.Blob, plan, slot)
 		if err != nil || parsed.ScanPart != nil {
 			slot.Release() // the run may wait for other nodes next
 		}
@@ -199,7 +198,7 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 		return nil, nil, err
 	}
 
-	chunks, err := j.split(ctx, parsed, time.Since(began), vectorSource{blob: source.Blob}, slot)
+	chunks, err := j.split(slot.Context(), parsed, time.Since(began), vectorSource{blob: source.Blob}, slot)
 	return parsed, chunks, err
 }
 

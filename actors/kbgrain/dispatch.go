@@ -26,7 +26,7 @@ func (g *kbGrain) Handle(c grain.Call) {
 	}
 
 	if !m.GetHeader().GetInternal() {
-		g.cfg.Queues.Presence.Notice(g.ID().Tenant)
+		g.cfg.Queues.Notice(g.ID().Tenant)
 	}
 
 	op := g.operations.lookUp(m)

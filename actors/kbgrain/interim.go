@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/kb"
@@ -54,13 +53,13 @@ func (b *base) visibleInterim(access *retrieval.Access, timeLeft func() *duratio
 }
 
 // hasSpareCapacity reports whether another build may start for a generation. Builds with a local model leave
-// a CPU and a permit free, because a new document would otherwise wait for a whole batch of theirs.
+// a permit free, because a new document would otherwise wait for a whole batch of theirs.
 func (r *rebuilder) hasSpareCapacity(gen kb.Generation) bool {
 	if r.modelOf(gen).Interim == nil {
 		return true
 	}
 
-	useful := ingest.BackgroundSlots() + r.settings.profile.ExtraRuns()
+	useful := r.cfg.Pipeline.EmbedSlots.PerTenant() + r.settings.profile.ExtraRuns()
 	return r.plan.permits < max(1, min(useful, r.settings.maxRuns()-1))
 }
 

@@ -47,7 +47,8 @@ func (b *buildBatcher) observe(m *ingest.BuildResult, isFailure bool, now time.T
 // takeNext returns the next document that waits for a build, together with others if they form a batch.
 func (r *rebuilder) takeNext(gen kb.Generation, kind buildKind, waiting int) (docs []*kb.Document) {
 	isBatching := waiting >= longQueue || len(r.plan.runs) > r.plan.permits || r.cfg.Now().Before(r.batches.until)
-	bytes, chunks := int64(maxBatchBytes), r.cfg.Pipeline.ChunksPerBatch(r.modelOf(gen).Name())
+	documents, bytes := r.batchLimits()
+	chunks := r.cfg.Pipeline.ChunksPerBatch(r.modelOf(gen).Name())
 
 	passedOver := 0
 	for d := range r.waiting(kind) {
@@ -65,7 +66,7 @@ func (r *rebuilder) takeNext(gen kb.Generation, kind buildKind, waiting int) (do
 		docs = append(docs, d)
 		bytes -= d.Source.Size
 		chunks -= d.Live.Chunks
-		if !isAccepted || len(docs) == maxBatchDocuments || bytes <= 0 || chunks <= 0 {
+		if !isAccepted || len(docs) == documents || bytes <= 0 || chunks <= 0 {
 			break
 		}
 	}

@@ -150,7 +150,7 @@ func (r *replica) handle(c grain.Call) {
 	case control.GetPreload():
 		r.preload(c)
 	case replication.MayServe(m):
-		r.cfg.Queues.Presence.Notice(r.id.Tenant)
+		r.cfg.Queues.Notice(r.id.Tenant)
 		r.reads.whenCurrent(grain.OrReply(c, func() { r.search(c, m) }))
 	default:
 		c.Reply(nil, declinedError())

@@ -272,6 +272,7 @@ func (r *runner) childProps(d *kb.Document, permit *sched.Permit) *actor.Props {
 
 	j := r.newJob(d, call, permit)
 	j.Batchable = r.isBacklogged()
+	j.IsSmallUpload = r.isSmallUpload(d)
 	if d.Error == nil { // after a failure the kept chunks may be wrong
 		j.Chunked = r.index.Chunks(d.Attempt)
 	}

@@ -32,6 +32,17 @@ const (
 	batchLinger = 100 * time.Millisecond
 )
 
+// batchLimits returns the size of the next batch. Its commits cannot be interrupted, and those of a full one keep a core
+// and the store's writer from other tenants for tens of milliseconds.
+func (b *base) batchLimits() (documents int, bytes int64) {
+	const besideNeighbors = 8
+
+	if b.cfg.Queues.HasNeighbor(b.ID().Tenant) {
+		return maxBatchDocuments / besideNeighbors, maxBatchBytes / besideNeighbors
+	}
+	return maxBatchDocuments, maxBatchBytes
+}
+
 // batcher is the part of the runner that forms batches and commits their results.
 type batcher struct {
 	runner   *runner
@@ -139,8 +150,9 @@ func (b *batcher) start(parent actor.Context, n kb.PendingStage) bool {
 func (b *batcher) take(run *batchRun) (events []kb.Event) {
 	r := b.runner
 	nextAttempt := ids.NewAttempts(r.scope())
-	bytes, chunks := int64(maxBatchBytes), r.cfg.Pipeline.ChunksPerBatch(r.cfg.Models.Of(r.kb).Ingest().Name())
-	for ; run.active < maxBatchDocuments && bytes > 0 && chunks > 0; run.active++ {
+	documents, bytes := r.batchLimits()
+	chunks := r.cfg.Pipeline.ChunksPerBatch(r.cfg.Models.Of(r.kb).Ingest().Name())
+	for ; run.active < documents && bytes > 0 && chunks > 0; run.active++ {
 		id, _ := r.queue.Peek(run.stage)
 		d := r.kb.Document(id)
 		if !b.accepts(d, run.stage) {

@@ -62,6 +62,15 @@ func (r *runner) isBacklogged() bool {
 	return len(r.children) > 0 && r.cfg.Permits.Running(r.permitKey()) >= backlogRuns
 }
 
+// isSmallUpload reports whether a document's processing counts as a request: it is small, and no part of a backlog.
+func (r *runner) isSmallUpload(d *kb.Document) bool {
+	const maxBytes, maxPending = 256 << 10, 8
+
+	pending := r.kb.Documents.Queue()
+	return d.Source.Size <= maxBytes && pending.Waiting+pending.Running <= maxPending &&
+		r.cfg.Permits.Running(r.permitKey()) < backlogRuns
+}
+
 // outagePoll is the interval between checks whether a service has recovered. A check is free, because the
 // service's client probes once for the whole node.
 const outagePoll = 2 * time.Second

@@ -54,6 +54,7 @@ func (m *Manager) evict(engine *search.Index) {
 
 	// It leaves even if the save fails, because the chunk rows have the rest.
 	m.Save(func() { m.leave(ix, time.Now().Add(maxLeaveTime)) })
+	m.hurrySave()
 }
 
 func (m *Manager) canEvict(ix *index) bool {

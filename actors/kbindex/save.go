@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 )
 
 const (
@@ -38,7 +39,7 @@ type snapshotState struct {
 // saveJob is one snapshot being saved.
 type saveJob struct {
 	ix       *index
-	ctx      context.Context
+	ctx      *fair.Task // background work, until something waits for it
 	cancel   context.CancelFunc
 	changes  int  // how many of ix.changes the snapshot includes
 	purge    bool // remove terms of erased documents first
@@ -60,6 +61,13 @@ func (m *Manager) InterruptSave() bool {
 		m.snapshots.saving.interrupted.Store(true)
 	}
 	return m.Saving()
+}
+
+// hurrySave makes the save in progress count as a request, if there is one.
+func (m *Manager) hurrySave() {
+	if m.Saving() {
+		m.snapshots.saving.ctx.Hurry()
+	}
 }
 
 // MarkErased records that an erasure deleted the stored snapshot, and perhaps shards. The next snapshot is purged
@@ -96,7 +104,8 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 		draining: m.core.Draining(),
 		waiting:  []func(){done},
 	}
-	s.ctx, s.cancel = context.WithTimeout(m.ctx, timeout)
+	ctx, cancel := context.WithTimeout(m.ctx, timeout)
+	s.ctx, s.cancel = m.cfg.Gate.Begin(ctx, m.core.ID().Tenant, 0), cancel
 	m.snapshots.saving, m.snapshots.needsPurge = s, false
 	if m.usesShards(ix) {
 		m.writeShards(s)
@@ -136,6 +145,7 @@ func (m *Manager) write(s *saveJob) {
 	header := headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
 	s.changes = s.ix.changes
 	go func() {
+		_ = fair.Checkpoint(s.ctx) // the store returns its error
 		began := time.Now()
 		err := m.cfg.writeSnapshot(s.ctx, fence, header, view)
 		if errors.Is(err, storeapi.ErrFenced) {
@@ -152,6 +162,7 @@ func (m *Manager) write(s *saveJob) {
 
 func (m *Manager) finishSave(s *saveJob, err error) {
 	s.cancel()
+	s.ctx.End()
 	state := &m.snapshots
 	state.saving, state.lastEnd, state.lastFailed = nil, time.Now(), err != nil
 	if err == nil {
@@ -169,6 +180,8 @@ func (m *Manager) finishSave(s *saveJob, err error) {
 // SaveForDrain stores the serving index if that is worthwhile and fits in the drain's time limit, and then
 // calls leave. If an earlier call is still waiting for its save, only that call's leave runs.
 func (m *Manager) SaveForDrain(leave func()) {
+	defer m.hurrySave()
+
 	timeout := grain.HandOffSave
 	if m.cfg.SingleNode {
 		timeout = singleNodeSaveTimeout

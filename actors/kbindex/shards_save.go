@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/search"
 )
 
@@ -251,6 +252,10 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 	if w.stop.Load() {
 		return errInterrupted
 	}
+	if err := fair.Checkpoint(ctx); err != nil {
+		return err
+	}
+
 	s.build = rand.Uint64()
 	defer w.cfg.Memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
 

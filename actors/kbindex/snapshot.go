@@ -149,6 +149,7 @@ func (l *loader) options() search.Options {
 	return search.Options{
 		Memory:    l.cfg.Memory,
 		Owner:     l.owner(),
+		Gate:      l.cfg.Gate,
 		Authentic: true,
 		Evict:     l.onEvict,
 		IsReplica: l.isReplica,

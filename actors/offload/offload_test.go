@@ -31,7 +31,7 @@ type testNode struct {
 	model        string
 	work         func(ctx context.Context, tenant string) error // of each step; nil: none
 	isLost       bool
-	isSearching  atomic.Bool
+	isSaturated  atomic.Bool
 	received     atomic.Int64
 	pagesRead    atomic.Int64
 }
@@ -68,9 +68,9 @@ func newTestNode(id string) *testNode {
 	n.server = NewServer(ServerConfig{
 		Parser:       n,
 		Models:       &models.Set{Default: &models.Model{Embedder: n}},
-		Slots:        sched.NewScheduler(1),
+		Slots:        sched.NewSlots("", 1),
 		OfferedSlots: 1,
-		IsSearching:  n.isSearching.Load,
+		IsSaturated:  n.isSaturated.Load,
 		Logger:       slog.New(slog.DiscardHandler),
 	})
 	return n
@@ -242,18 +242,9 @@ func TestCancellationAndStopEndAStep_A10(t *testing.T) {
 func TestSearchesOnAHelperComeFirst_A10(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, c *testCluster) {
 		helper := c.workers[0]
-		helper.work = func(context.Context, string) error {
-			if helper.isSearching.Load() {
-				t.Error("a step began during a search")
-			}
-			return nil
-		}
-
-		helper.isSearching.Store(true)
-		time.AfterFunc(maxSearchWait/2, func() { helper.isSearching.Store(false) })
 		c.wantParse(t, "file", "w0")
 
-		helper.isSearching.Store(true)
+		helper.isSaturated.Store(true)
 		c.wantParse(t, "file", "owner")
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -58,21 +57,18 @@ const (
 	stepsPerSlot = 4
 	// maxResultBytes stays below the limit of a message between nodes.
 	maxResultBytes = 48 << 20
-
-	// A step waits for a gap between searches, and goes back to its owner if there is none for maxSearchWait.
-	searchPoll    = 2 * time.Millisecond
-	maxSearchWait = time.Second
 )
 
 // ServerConfig is what a node runs steps with.
 type ServerConfig struct {
 	Parser Parser
 	Models *models.Set
-	Slots  *sched.Scheduler // shared with the node's own runs
+	Slots  *sched.Slots // shared with the node's own runs
 	// OfferedSlots is how many of them the steps of a tenant may use.
 	OfferedSlots int
-	IsSearching  func() bool
-	Logger       *slog.Logger
+	// IsSaturated reports that requests leave hardly any CPU, so that a step had better run elsewhere.
+	IsSaturated func() bool
+	Logger      *slog.Logger
 }
 
 // Server runs steps for other nodes. It is safe for concurrent use.
@@ -118,7 +114,7 @@ func (s *Server) Serve(ctx context.Context, step *nodev1.Step) *nodev1.StepResul
 		result = &nodev1.StepResult{Outcome: s.classify(ctx, err)}
 	}
 
-	slots := s.cfg.Slots.Stats()
+	slots := s.cfg.Slots.Count()
 	result.Load = int32(max(int64(s.load()), slots.InUse+slots.Waiting))
 	return result
 }
@@ -172,7 +168,7 @@ func (s *Server) admit(tenant string) error {
 	if s.ctx.Err() != nil {
 		return errStopping
 	}
-	if s.byTenant[tenant] >= stepsPerSlot*s.cfg.OfferedSlots {
+	if s.byTenant[tenant] >= stepsPerSlot*s.cfg.OfferedSlots || s.cfg.IsSaturated() {
 		return errBusy
 	}
 
@@ -206,13 +202,13 @@ func (s *Server) parse(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 		return nil, errIncompatible
 	}
 
-	slot := s.newSlot(ctx, step, sched.Work{Stage: sched.StageParse, Bytes: in.GetSizeBytes()})
+	slot := s.newSlot(ctx, step, sched.PriorityKeywords)
 	defer slot.Release()
 	if err := slot.Take(); err != nil {
 		return nil, err
 	}
 
-	parsed, err := s.cfg.Parser.ParseStep(ctx, ParseRequest{
+	parsed, err := s.cfg.Parser.ParseStep(slot.Context(), ParseRequest{
 		Source: Source{
 			Blob:      in.GetBlob(),
 			Name:      string(in.GetName()),
@@ -242,13 +238,14 @@ func (s *Server) embed(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 		return nil, errIncompatible
 	}
 
-	slot := s.newSlot(ctx, step, sched.Work{Stage: sched.StageEmbed, Bytes: embed.YieldBytes})
+	slot := s.newSlot(ctx, step, sched.PriorityEmbedding)
 	defer slot.Release()
 	if err := slot.Take(); err != nil {
 		return nil, err
 	}
 
-	ctx, span := tracing.Start(embed.WithYield(ctx, func(context.Context) error { return slot.Requeue() }), "embed")
+	ctx = embed.WithYield(slot.Context(), func(context.Context) error { return slot.Requeue() })
+	ctx, span := tracing.Start(ctx, "embed")
 	span.SetInt("texts", len(step.GetEmbed().GetPassages()))
 	embeddings, err := model.Embedder.Passages(ctx, decodePassages(step.GetEmbed().GetPassages()))
 	span.End(pipeline.FailureOf(err))
@@ -256,32 +253,16 @@ func (s *Server) embed(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 	return &nodev1.StepResult{Embeddings: encodeEmbeddings(embeddings)}, err
 }
 
-// newSlot returns a slot of the step's tenant, which waits for a gap between searches.
-func (s *Server) newSlot(ctx context.Context, step *nodev1.Step, work sched.Work) *sched.Slot {
-	work.LowPriority = step.GetLowPriority()
-	limit := int(min(step.GetMaxSlots(), int64(s.cfg.OfferedSlots)))
-
-	isParsing := false
-	return sched.NewSlot(func() (func(), error) {
-		// A scan that went back to its owner would lose the pages that it has read.
-		if err := s.awaitSearches(ctx); err != nil && !isParsing {
-			return nil, err
-		}
-
-		release, err := s.cfg.Slots.Acquire(ctx, step.GetTenant(), step.GetKnowledgeBase(), limit, work)
-		work, isParsing = work.Resumed(), work.Stage == sched.StageParse
-		return release, err
-	})
-}
-
-func (s *Server) awaitSearches(ctx context.Context) error {
-	for began := time.Now(); s.cfg.IsSearching(); {
-		if time.Since(began) >= maxSearchWait {
-			return errBusy
-		}
-		if err := ctxtime.Sleep(ctx, searchPoll); err != nil {
-			return err
-		}
+// newSlot returns a slot of the step's tenant. stage is its priority unless it belongs to a reindex.
+func (s *Server) newSlot(ctx context.Context, step *nodev1.Step, stage sched.Priority) *sched.Slot {
+	if step.GetLowPriority() {
+		stage = sched.PriorityReindex
 	}
-	return nil
+
+	return s.cfg.Slots.New(ctx, sched.Work{
+		Tenant:   step.GetTenant(),
+		KB:       step.GetKnowledgeBase(),
+		Priority: stage,
+		Limit:    int(min(step.GetMaxSlots(), int64(s.cfg.OfferedSlots))),
+	})
 }

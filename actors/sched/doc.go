@@ -1,10 +1,10 @@
 // Package sched limits and orders document processing, at two levels:
 //   - A [Permit] is held for a whole run. Permits enforce a tenant's concurrency limit across the
 //     cluster. The [PermitPool] leases them from the tenant's grain.
-//   - A slot is held for one short task of a run. The [Scheduler] shares the node's CPUs fairly
-//     between tenants through slots.
+//   - A [Slot] is held for one task of a run, such as a parse. [Slots] bound the tasks in progress on the node.
 //
-// Requests wait in [Queues] instead, and [Usage] adds up the time of both for each knowledge base.
+// A slot is no core: those come from the node's gate, see [fair.Gate]. [Usage] adds up the time of tasks and requests
+// for each knowledge base.
 //
 // Authority: the tenant's grain decides how many permits a node gets. This package decides who uses
 // them on the node. Its state is in memory only, and its types are safe for concurrent use.

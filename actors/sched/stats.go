@@ -1,5 +1,7 @@
 package sched
 
+import "time"
+
 // PermitStats counts this node's concurrency permits, over all tenants.
 type PermitStats struct {
 	Granted int64 // leased from tenants
@@ -10,7 +12,7 @@ type PermitStats struct {
 	Backlog int64
 }
 
-// SlotStats counts a scheduler's slots and the tasks that wait for one.
+// SlotStats counts slots and the tasks that wait for one.
 type SlotStats struct{ Total, InUse, Waiting int64 }
 
 // Stats returns the current permit usage.
@@ -36,17 +38,16 @@ func (t *tenantPermits) backlog() (documents int64) {
 	return documents
 }
 
-// Stats returns the current slot usage.
-func (s *Scheduler) Stats() SlotStats {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := SlotStats{Total: int64(s.slots), InUse: int64(s.slots - s.free)}
-	for _, t := range s.tenants {
-		for _, q := range t.queues {
-			for _, k := range q.kbs {
-				out.Waiting += int64(len(k.waiters))
-			}
-		}
-	}
-	return out
+// Count returns the current slot usage. Small uploads beyond the total are left out.
+func (s *Slots) Count() SlotStats {
+	stats, total := s.Stats(), int64(s.perTenant+1)
+	return SlotStats{Total: total, InUse: min(int64(stats.Holding), total), Waiting: int64(stats.Waiting)}
+}
+
+// Idle reports whether no task is running and none has run recently.
+func (s *Slots) Idle() bool {
+	const idleAfter = time.Second // exceeds the gap between the tasks of consecutive documents
+
+	stats := s.Stats()
+	return stats.Holding == 0 && time.Since(stats.ReleasedAt) >= idleAfter
 }

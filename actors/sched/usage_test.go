@@ -1,6 +1,9 @@
 package sched
 
 import (
+	"context"
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,31 +14,57 @@ import (
 func TestIngestionLeavesACoreToANeighborAndIsCharged_B6_B7(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cores = 4
-		s, queues := NewScheduler(cores+1), NewQueues(new(fair.Presence))
-		s.ShareCoresWith(queues)
-		queues.Presence.Notice("quiet")
+		s, queues := NewSlots("", cores), &Queues{Gate: fair.NewGate(cores)}
+		s.ComputeOn(queues)
+		var computing atomic.Int32
+		queues.Notice("quiet")
 
 		for range 40 * cores {
 			go func() {
-				release, _ := s.Acquire(t.Context(), "noisy", "kb", 100, Work{})
+				slot := s.New(t.Context(), Work{Tenant: "noisy", KB: "kb", Limit: 100, Priority: PriorityKeywords})
+				defer slot.Release()
+				_ = slot.Take()
+
+				computing.Add(1)
+				defer computing.Add(-1)
 				time.Sleep(time.Second)
-				release()
 			}()
 		}
 		synctest.Wait()
-		if n := s.Stats().InUse; n != cores-1 {
-			t.Errorf("%d slots with a neighbor", n)
+		if n := computing.Load(); n != cores-1 {
+			t.Errorf("%d cores with a neighbor", n)
 		}
 
 		time.Sleep(35*time.Second + time.Millisecond)
 		used := queues.Usage.Cores()[KnowledgeBase{"noisy", "kb"}]
-		if n := s.Stats().InUse; n != cores || used < 0.9*cores || used > 1.1*cores {
-			t.Errorf("alone: %d slots, and a usage of %.2f cores", n, used)
+		if n := computing.Load(); n != cores || used < 0.9*cores || used > 1.1*cores {
+			t.Errorf("alone: %d cores, and a usage of %.2f cores", n, used)
 		}
 
 		time.Sleep(time.Minute)
 		if rest := queues.Usage.Cores(); len(rest) != 0 {
 			t.Errorf("when idle: %v", rest)
+		}
+	})
+}
+
+func TestASmallUploadFindsASlotBesideBulkLoads_B6(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSlots("", 2)
+		s.ComputeOn(&Queues{Gate: fair.NewGate(2)})
+		takes := func(tenant string, p Priority) bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return s.New(ctx, Work{Tenant: tenant, Limit: 9, Priority: p}).Take() == nil
+		}
+
+		got := fmt.Sprint(
+			takes("a", PriorityEmbedding), takes("a", PriorityEmbedding), takes("b", PriorityKeywords),
+			takes("c", PriorityKeywords),
+			takes("a", PrioritySmallUpload), takes("a", PrioritySmallUpload), takes("c", PrioritySmallUpload),
+		)
+		if got != "true true true false true false true" {
+			t.Errorf("slots were granted so: %s", got)
 		}
 	})
 }

@@ -53,12 +53,13 @@ type Controller struct {
 	spool     Spool
 	spooled   *fair.Budget
 
+	gate     *fair.Gate
 	identify func(*http.Request) string
 }
 
 // New returns a controller that gives bodies the given bytes, and streams half as many. identify returns the account
 // of a request whose body is read before [Expect], or "" if it has no valid credential. spool may be nil.
-func New(bytes int64, spool Spool, identify func(*http.Request) string) *Controller {
+func New(bytes int64, spool Spool, gate *fair.Gate, identify func(*http.Request) string) *Controller {
 	c := &Controller{
 		bodies:    fair.NewBudget(bytes),
 		anonymous: fair.NewBudget(bytes / 8),
@@ -66,6 +67,7 @@ func New(bytes int64, spool Spool, identify func(*http.Request) string) *Control
 		waiting:   fair.NewBudget(waitingBytes),
 		spool:     spool,
 		spooled:   fair.NewBudget(spoolBytes),
+		gate:      gate,
 		identify:  identify,
 	}
 

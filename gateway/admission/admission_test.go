@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"granary.dev/granary/internal/fair"
 )
 
 // smallGateway is the memory for bodies in a container of 1 GiB.
@@ -46,7 +48,7 @@ func TestOrdinaryLoadPassesEachBudget_B6(t *testing.T) {
 		}
 
 		synctest.Test(t, func(t *testing.T) {
-			controller := New(smallGateway, nil, func(*http.Request) string { return load.account })
+			controller := New(smallGateway, nil, fair.NewGate(2), func(*http.Request) string { return load.account })
 			handler, body := controller.Handler(http.HandlerFunc(serve)), strings.Repeat("a", int(load.body))
 
 			var requests sync.WaitGroup

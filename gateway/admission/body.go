@@ -53,6 +53,7 @@ type body struct {
 	isCompressed, hasCompressedFrames bool
 
 	received int64
+	paced    int64 // the value of received when it last waited for the CPU
 	refusal  atomic.Pointer[apierror.Error]
 
 	mu       sync.Mutex // the timer and the end of the request run beside a read
@@ -88,6 +89,8 @@ func (b *body) Read(p []byte) (int, error) {
 	if refusal := b.refusal.Load(); refusal != nil {
 		return 0, refusal
 	}
+
+	b.pace()
 
 	step := min(b.received, maxStep)
 	if b.received < freeBytes {

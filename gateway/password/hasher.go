@@ -20,6 +20,7 @@ import (
 
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // The parameters are the minimum that OWASP recommends for Argon2id.
@@ -50,7 +51,7 @@ type Hasher struct {
 // NewHasher returns a hasher that uses at most half of the CPUs for one tenant, see [fair.WithTenant].
 func NewHasher(pepper []byte) *Hasher {
 	slots := min(max(1, runtime.GOMAXPROCS(0)/2), maxConcurrentHashes)
-	queue := fair.New(fair.Config{Name: "password", Slots: slots, Reserved: 1, MaxTurns: maxWaitingPerTenant})
+	queue := fair.New(fair.Config{Name: waits.Password, Slots: slots, Reserved: 1, MaxTurns: maxWaitingPerTenant})
 	return &Hasher{pepper: pepper, queue: queue}
 }
 

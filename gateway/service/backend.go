@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -21,6 +22,7 @@ type Backend struct {
 	MaxUpload int64
 	Allows    func(kb.Feature) bool
 	Full      func() bool
+	Gate      *fair.Gate
 	Tracer    *tracing.Tracer
 	Log       *slog.Logger
 	// Validate checks a message as if it were a request.

@@ -49,7 +49,7 @@ func (s archives) ExportKnowledgeBase(
 	}
 	defer e.end()
 	rpc.ConnectionOf(ctx).Streaming()
-	out, done := newCompressor(req.GetCompression(), func(b []byte) error {
+	out, done := s.newCompressor(ctx, req.GetCompression(), func(b []byte) error {
 		return rpc.ConnectionOf(ctx).Send(func() error { return stream.Send(&v1.ExportKnowledgeBaseResponse{Data: b}) })
 	})
 	h, err := e.header(first)
@@ -86,7 +86,7 @@ func (s archives) ExportTenant(
 		return err
 	}
 	rpc.ConnectionOf(ctx).Streaming()
-	out, done := newCompressor(req.GetCompression(), func(b []byte) error {
+	out, done := s.newCompressor(ctx, req.GetCompression(), func(b []byte) error {
 		return rpc.ConnectionOf(ctx).Send(func() error { return stream.Send(&v1.ExportTenantResponse{Data: b}) })
 	})
 	who, err := s.exportAccess(ctx)
@@ -152,8 +152,19 @@ func (s archives) exportPart(ctx context.Context, w *archive.TenantWriter, name 
 }
 
 // newCompressor returns the writer of an archive, and a function that flushes it.
-func newCompressor(c v1.Compression, send func([]byte) error) (io.Writer, func() error) {
-	out := bufio.NewWriterSize(rpc.Sender(send), rpc.PieceBytes)
+func (s archives) newCompressor(
+	ctx context.Context,
+	c v1.Compression,
+	send func([]byte) error,
+) (io.Writer, func() error) {
+	// An export is background work, but must hold no core while its client is slow.
+	const timePerByte = 10 * time.Nanosecond // roughly, to read, hash and compress
+	paced := func(b []byte) error {
+		s.Gate.Spend(ctx, caller.FromContext(ctx).Principal.Tenant, time.Duration(len(b))*timePerByte)
+		return send(b)
+	}
+
+	out := bufio.NewWriterSize(rpc.Sender(paced), rpc.PieceBytes)
 	if c == v1.Compression_COMPRESSION_NONE {
 		return out, out.Flush
 	}

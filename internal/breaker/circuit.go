@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // Phase says whether a breaker allows calls.
@@ -87,7 +88,7 @@ func newCircuit(s *Set, service, operation string, n Settings) *circuit {
 		uint(n.Successes),
 	).Build()
 	if n.AtOnce > 0 {
-		c.permits = fair.New(fair.Config{Name: operation, Slots: n.AtOnce})
+		c.permits = fair.New(fair.Config{Name: waits.Breaker, Slots: n.AtOnce})
 	}
 	return c
 }

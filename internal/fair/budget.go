@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
+
+	"granary.dev/granary/internal/waits"
 )
 
 // shareFactor is how many times the free bytes one tenant may hold. A tenant that is alone gets seven eighths of a
@@ -55,6 +58,13 @@ func (b *Budget) Usage() (bytes int64, waiting int) {
 // algorithm).
 func (r *Reservation) Grow(ctx context.Context, size, claim int64) error {
 	g := r.ask(size, claim)
+	select {
+	case <-g.granted:
+		return nil
+	default:
+	}
+	defer waits.RequestMemory.Record(ctx, time.Now())
+
 	select {
 	case <-g.granted:
 	case <-ctx.Done():

@@ -8,21 +8,23 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"granary.dev/granary/internal/waits"
 )
 
 // Config configures a [Queue].
 type Config struct {
-	// Name identifies the queue in errors.
-	Name string
+	// Name identifies the queue in errors, traces and metrics.
+	Name waits.Resource
 	// Slots is how many a tenant can hold at once. It must be positive.
 	Slots int
 	// Reserved is the number of further slots, which go only to tenants that hold none. Running work cannot be
 	// interrupted, so a newcomer would otherwise wait for the end of another tenant's.
 	Reserved int
-	// Presence, if not nil, reserves one of Slots as well while a tenant has neighbors. For cores this matters more
-	// than the order of the queue: when Go's processors are all busy, each step of any request waits 10 ms or more
-	// for one, from reading the socket on.
-	Presence *Presence
+	// Urgent is the number of slots beyond those, for turns with [Order.IsUrgent]. A tenant gets one of them.
+	Urgent int
+	// LeavesOne keeps a tenant from taking the last of Slots while others use the queue too.
+	LeavesOne bool
 	// MaxTurns limits the turns of one tenant, whatever their state. 0 means no limit.
 	MaxTurns int
 	// MaxHolding, if not nil, returns how many of Slots a tenant may hold, at least one.
@@ -31,14 +33,9 @@ type Config struct {
 	ByArrival bool
 }
 
-// ForCores returns the configuration of a queue for computation.
-func ForCores(name string, presence *Presence) Config {
-	return Config{Name: name, Slots: runtime.GOMAXPROCS(0), Reserved: 1, Presence: presence}
-}
-
 // ForService returns the configuration of a queue for the calls that searches make to another server. They only wait
 // for the network, so each core can keep several busy.
-func ForService(name string) Config {
+func ForService(name waits.Resource) Config {
 	const callsPerCore, reservedPerCore = 8, 2
 
 	cores := runtime.GOMAXPROCS(0)
@@ -47,9 +44,11 @@ func ForService(name string) Config {
 
 // Queue shares slots between tenants.
 type Queue struct {
-	cfg Config
+	cfg  Config
+	gate *Gate // if not nil, it decides whether a slot is free
 
-	mu         sync.Mutex
+	mu         *sync.Mutex // that of the gate, if there is one
+	users      recentTenants
 	shares     map[string]*share
 	backlogged []*share      // those with waiters, in order of arrival
 	clock      time.Duration // virtual time of the last grant
@@ -66,6 +65,9 @@ type share struct {
 	turns   int
 	holding int
 	waiters []*Turn
+	groups  groups
+
+	releasedAt time.Time
 }
 
 // virtualTime includes an estimate for the slots that are held. Otherwise one tenant would take all slots before its
@@ -86,7 +88,7 @@ const (
 
 // New returns an empty queue.
 func New(cfg Config) *Queue {
-	return &Queue{cfg: cfg, shares: make(map[string]*share), pruneAt: minShares}
+	return &Queue{cfg: cfg, mu: new(sync.Mutex), shares: make(map[string]*share), pruneAt: minShares}
 }
 
 // FullError rejects a request of a tenant that has [Config.MaxTurns] already.
@@ -112,10 +114,14 @@ func (q *Queue) Enter(ctx context.Context, tenant string) (*Turn, error) {
 		q.stats.Rejected++
 		backlog := time.Duration(s.turns) * s.average / time.Duration(max(1, s.holding))
 		return nil, &FullError{
-			Queue:      q.cfg.Name,
+			Queue:      q.Name(),
 			Limit:      q.cfg.MaxTurns,
 			RetryAfter: min(max(backlog/2, minRetryAfter), maxRetryAfter),
 		}
+	}
+
+	if q.cfg.LeavesOne {
+		q.users.add(tenant)
 	}
 
 	s.turns++
@@ -152,15 +158,22 @@ func (q *Queue) ensureShare(tenant string) *share {
 }
 
 // mayTakeSlot reports whether a slot is free, and not reserved for other tenants.
-func (q *Queue) mayTakeSlot(s *share) bool {
-	free := q.cfg.Slots - q.stats.Holding
+func (q *Queue) mayTakeSlot(t *Turn) bool {
+	s, free := t.share, q.cfg.Slots-q.stats.Holding
+
 	switch {
+	case q.gate != nil:
+		return q.gate.admits(q, s)
+	case t.order.Limit > 0 && s.holding >= t.order.Limit:
+		return false
+	case t.order.IsUrgent:
+		return s.holding <= q.cfg.Slots && free+q.cfg.Reserved+q.cfg.Urgent > 0
 	case s.holding == 0:
 		return free+q.cfg.Reserved > 0
 	case q.cfg.MaxHolding != nil && s.holding >= q.cfg.MaxHolding(s.tenant):
 		return false
 	case free == 1:
-		return !q.cfg.Presence.HasNeighbor(s.tenant)
+		return !q.users.hasNeighbor(s.tenant)
 	}
 	return free > 0
 }
@@ -174,7 +187,9 @@ func (q *Queue) tryGrant(t *Turn) bool {
 
 	// A tenant keeps its debt, but saves nothing up while it does not wait.
 	s.used = max(s.used, q.clock)
-	if !q.mayTakeSlot(s) {
+
+	// At a gate, a core can become free just because time has passed.
+	if q.gate != nil && q.stats.Waiting > 0 || !q.mayTakeSlot(t) {
 		return false
 	}
 
@@ -190,6 +205,14 @@ func (q *Queue) grant(t *Turn) {
 	t.state = holding
 	t.hasBegun = true
 	t.since = time.Now()
+
+	if g := t.group; g != nil {
+		t.share.groups.clock = max(t.share.groups.clock, g.used)
+		g.holding++
+	}
+	if q.gate != nil {
+		q.gate.granted(t)
+	}
 }
 
 // enqueue adds a waiter. Requests that have begun go before the tenant's new ones, because they hold memory.
@@ -229,32 +252,55 @@ func (q *Queue) dequeue(t *Turn) {
 	close(t.dequeued)
 }
 
-// release charges a turn for its slot, and passes the slot on.
+// release charges a turn for its slot.
 func (q *Queue) release(t *Turn) {
 	s, took := t.share, time.Since(t.since)
 	s.used += took
 	s.average += (took - s.average) / averagedOver
 	s.holding--
+	s.releasedAt = time.Now()
 	q.stats.Holding--
+	q.stats.ReleasedAt = s.releasedAt
 
 	t.used += took
 	t.state = idle
 
-	for next := q.leastServed(); next != nil; next = q.leastServed() {
-		first := next.waiters[0]
-		q.dequeue(first)
-		q.grant(first)
+	if g := t.group; g != nil {
+		g.used += took
+		g.holding--
+	}
+	if q.gate != nil {
+		q.gate.released(t, took)
 	}
 }
 
-// leastServed returns the waiting tenant that gets the next slot, or nil if none may take one.
-func (q *Queue) leastServed() (least *share) {
+// dispatch passes the free slots on. Those of a gate may go to another of its queues.
+func (q *Queue) dispatch() {
+	if q.gate != nil {
+		q.gate.dispatch()
+	} else {
+		q.grantWaiters()
+	}
+}
+
+func (q *Queue) grantWaiters() {
+	for t := q.next(); t != nil; t = q.next() {
+		q.dequeue(t)
+		q.grant(t)
+	}
+}
+
+// next returns a waiter of the least served tenant that may take a slot, or nil.
+func (q *Queue) next() (best *Turn) {
 	for _, s := range q.backlogged {
-		if (least == nil || q.precedes(s, least)) && q.mayTakeSlot(s) {
-			least = s
+		if best != nil && !q.precedes(s, best.share) {
+			continue
+		}
+		if t := s.next(); q.mayTakeSlot(t) {
+			best = t
 		}
 	}
-	return least
+	return best
 }
 
 func (q *Queue) precedes(a, b *share) bool {
@@ -281,7 +327,11 @@ type Stats struct {
 	Waits            int64         // that have ended
 	WaitTime         time.Duration // their sum
 	Rejected         int64         // requests
+	ReleasedAt       time.Time     // when a slot last became free
 }
+
+// Name returns [Config.Name].
+func (q *Queue) Name() string { return string(q.cfg.Name) }
 
 // Stats reads the counters.
 func (q *Queue) Stats() Stats {

@@ -68,10 +68,8 @@ func TestAnIdleTenantSavesNothingUp_B6(t *testing.T) {
 
 func TestALoneTenantGetsAllSlotsAndLeavesOneToNeighbors_B6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		presence := new(Presence)
-		q := New(Config{Slots: 4, Reserved: 1, Presence: presence})
+		q := New(Config{Slots: 4, Reserved: 1, LeavesOne: true})
 		want := func(when string, slots int) {
-			presence.Notice("noisy")
 			noisy, quiet := takeAll(t, q, "noisy"), takeAll(t, q, "quiet")
 			if len(noisy) != slots || len(quiet) != 1 {
 				t.Errorf("%s: %d slots, want %d; then %d for another tenant", when, len(noisy), slots, len(quiet))
@@ -82,9 +80,8 @@ func TestALoneTenantGetsAllSlotsAndLeavesOneToNeighbors_B6(t *testing.T) {
 		}
 
 		want("alone", 4)
-		presence.Notice("quiet")
 		want("with a neighbor", 3)
-		time.Sleep(presenceTime)
+		time.Sleep(callGap)
 		want("alone again", 4)
 	})
 }

@@ -64,7 +64,7 @@ func (t *Turn) borrow() *Turn {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if t.state != holding || q.stats.Waiting > 0 || !q.mayTakeSlot(t.share) {
+	if t.state != holding || q.stats.Waiting > 0 || !q.mayTakeSlot(t) {
 		return nil
 	}
 

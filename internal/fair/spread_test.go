@@ -11,12 +11,15 @@ import (
 
 func TestSpreadUsesOnlySlotsThatAreToSpare_B6(t *testing.T) {
 	for name, c := range map[string]struct {
-		prepare func(*testing.T, *fair.Queue, *fair.Presence)
+		prepare func(*testing.T, *fair.Queue)
 		want    time.Duration
 	}{
-		"alone":             {func(*testing.T, *fair.Queue, *fair.Presence) {}, 2 * time.Second},
-		"beside a neighbor": {func(_ *testing.T, _ *fair.Queue, p *fair.Presence) { p.Notice("globex") }, 4 * time.Second},
-		"until a request waits": {func(t *testing.T, q *fair.Queue, _ *fair.Presence) {
+		"alone": {func(*testing.T, *fair.Queue) {}, 2 * time.Second},
+		"beside a neighbor": {func(t *testing.T, q *fair.Queue) {
+			other, _ := q.Take(t.Context(), "globex")
+			other.End()
+		}, 4 * time.Second},
+		"until a request waits": {func(t *testing.T, q *fair.Queue) {
 			time.AfterFunc(time.Millisecond, func() {
 				other, _ := q.Take(t.Context(), "acme")
 				other.End()
@@ -25,10 +28,9 @@ func TestSpreadUsesOnlySlotsThatAreToSpare_B6(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				presence := new(fair.Presence)
-				q := fair.New(fair.Config{Slots: 2, Reserved: 1, Presence: presence})
+				q := fair.NewGate(2).Search
 				turn, _ := q.Take(t.Context(), "acme")
-				c.prepare(t, q, presence)
+				c.prepare(t, q)
 
 				began := time.Now()
 				var done atomic.Int32

@@ -2,6 +2,7 @@ package fair
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,7 +23,12 @@ type Turn struct {
 	queue *Queue
 	share *share
 
+	waitCount atomic.Int32
+	untraced  atomic.Int64 // nanoseconds, see maxWaitSpans
+
 	// The queue's mutex guards the rest.
+	order    Order
+	group    *group // nil without an order
 	state    turnState
 	since    time.Time     // when it began to wait or to hold
 	dequeued chan struct{} // closed when the wait ends
@@ -82,12 +88,29 @@ func (t *Turn) Acquire(ctx context.Context) error {
 		return nil
 	}
 
+	defer t.recordWait(ctx, time.Now())
+
 	select {
 	case <-dequeued:
 		return nil
 	case <-ctx.Done():
 		t.Release() // the slot may have been granted meanwhile
 		return ctx.Err()
+	}
+}
+
+// maxWaitSpans is how many waits of a turn get a span each. Background work waits hundreds of times a second, so the
+// rest are summed up in one.
+const maxWaitSpans = 4
+
+func (t *Turn) recordWait(ctx context.Context, began time.Time) {
+	resource, took := t.queue.cfg.Name, time.Since(began)
+	resource.Count(took)
+
+	if t.waitCount.Add(1) <= maxWaitSpans {
+		resource.Trace(ctx, took)
+	} else {
+		t.untraced.Add(int64(took))
 	}
 }
 
@@ -101,7 +124,13 @@ func (t *Turn) Join() <-chan struct{} {
 	if t.state != idle || q.tryGrant(t) {
 		return nil
 	}
+
+	// It may still go before those who wait.
 	q.enqueue(t)
+	q.dispatch()
+	if t.state == holding {
+		return nil
+	}
 	return t.dequeued
 }
 
@@ -139,6 +168,7 @@ func (t *Turn) stop() (held bool) {
 	held = t.state == holding
 	if held {
 		t.queue.release(t)
+		t.queue.dispatch()
 	} else if t.state == waiting {
 		t.queue.dequeue(t)
 	}
@@ -168,8 +198,18 @@ func (t *Turn) AddUse(d time.Duration) {
 	t.used += d
 }
 
+func (t *Turn) usedSoFar() time.Duration {
+	t.queue.mu.Lock()
+	defer t.queue.mu.Unlock()
+	return t.used
+}
+
 // End leaves the queue, and returns for how long the turn has held a slot. It is idempotent.
 func (t *Turn) End() (used time.Duration) {
+	if rest := t.untraced.Swap(0); rest > 0 {
+		t.queue.cfg.Name.Trace(t.Context, time.Duration(rest))
+	}
+
 	t.queue.mu.Lock()
 	defer t.queue.mu.Unlock()
 
@@ -177,6 +217,9 @@ func (t *Turn) End() (used time.Duration) {
 		t.stop()
 		t.state = ended
 		t.share.turns--
+		if t.group != nil {
+			t.group.turns--
+		}
 	}
 	return t.used
 }

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/fair"
 )
 
 // The merge policy is tiered. Each tier is eight times as large as the one below, and eight
@@ -118,7 +120,10 @@ func (x *Index) mergeLoop() {
 	for {
 		picked := x.nextMerge()
 		if len(picked) > 0 {
-			_ = x.mergeOnce(x.ctx, picked) // fails only if closed or unreadable; nextMerge then ends the loop
+			// It fails only if the index is closed or unreadable. nextMerge then ends the loop.
+			_ = x.options.Gate.Run(x.ctx, x.options.Owner.Tenant, func(ctx context.Context) error {
+				return x.mergeOnce(ctx, picked)
+			})
 		}
 		x.mu.Lock()
 		if x.ctx.Err() != nil || len(x.nextMerge()) == 0 {
@@ -141,7 +146,15 @@ func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
 	if err := reserved.acquireMergeBudget(ctx, bytes); err != nil {
 		return err
 	}
-	merged, moved := mergeSegments(picked, reserved, func() bool { return ctx.Err() != nil || x.ctx.Err() != nil })
+
+	merged, moved := mergeSegments(picked, reserved, func() (mustStop bool) {
+		// A load or an erasure may be waiting for this merge, or for its budget.
+		if x.mergeWaiters.Load() == 0 && !reserved.isAwaited() {
+			_ = fair.Checkpoint(ctx)
+		}
+		return ctx.Err() != nil || x.ctx.Err() != nil
+	})
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
@@ -228,10 +241,12 @@ func (x *Index) runExclusive(ctx context.Context, merge func() error) error {
 		}
 		if busy := x.merging; busy != nil {
 			x.mu.Unlock()
+			x.mergeWaiters.Add(1)
 			select {
 			case <-busy:
 			case <-ctx.Done():
 			}
+			x.mergeWaiters.Add(-1)
 			continue
 		}
 		x.merging = make(chan struct{})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"granary.dev/granary/internal/fair"
 )
 
 // ErrClosed is returned by a method that changes an index after Close.
@@ -25,6 +27,8 @@ type Options struct {
 	// IsReplica reports whether another node owns the index, so that it gives way to all others. It must not block,
 	// and may be nil.
 	IsReplica func() bool
+	// Gate paces the merges. It may be nil.
+	Gate *fair.Gate
 	// Authentic tells [Load] that the snapshot cannot have been forged. The checksum then replaces
 	// the validation of every posting.
 	Authentic bool
@@ -47,6 +51,7 @@ type Index struct {
 	usage     *indexUsage  // account in options.Memory
 	idleState atomic.Int32 // how recently documents changed, see [Index.tick]
 
+	mergeWaiters  atomic.Int32 // callers that wait for the running merge
 	deferredUntil atomic.Int64 // in Unix nanoseconds, see [Index.DeferMerges]
 }
 

@@ -52,7 +52,7 @@ func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
 		disk:            spill.NewStore(dir, log),
 		log:             log,
 	}
-	m.admissions.gate = fair.New(fair.Config{Name: "memory", Slots: 1})
+	m.admissions.gate = fair.New(fair.Config{Slots: 1})
 	m.merges = semaphore.NewWeighted(m.mergeBudget())
 	return m
 }
@@ -210,6 +210,11 @@ func (l *reservation) acquireMergeBudget(ctx context.Context, bytes int64) error
 	}
 	l.add(bytes)
 	return nil
+}
+
+// isAwaited reports whether another merge waits for the budget of which this reservation holds a part.
+func (l *reservation) isAwaited() bool {
+	return l.budget > 0 && !l.memory.merges.TryAcquire(0) // a semaphore lets nobody overtake its waiters
 }
 
 func (l *reservation) add(bytes int64) {

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // MaxAdmissionWait is how long a load waits for memory.
@@ -103,6 +104,8 @@ func (m *Memory) newAdmission(d Demand) *Admission {
 
 // awaitRoom evicts indexes until a load is admitted, and reports whether that happened in time.
 func (m *Memory) awaitRoom(ctx context.Context, a *Admission) bool {
+	defer waits.IndexMemory.Record(ctx, time.Now())
+
 	ctx, cancel := context.WithTimeout(ctx, MaxAdmissionWait)
 	defer cancel()
 

@@ -29,6 +29,8 @@ type Writer struct {
 	// object, OpenPointer returns the object's bytes, which the writer stores instead of the pointer. Otherwise
 	// it returns nil. For a lost object it returns a single byte.
 	OpenPointer func(part []byte) (io.ReadCloser, error)
+	// Pace, if not nil, is called before a row is written. It may wait, and its error ends the backup.
+	Pace func() error
 }
 
 // span is a range of a frame. The zero value means no bytes.
@@ -136,6 +138,12 @@ func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
 }
 
 func (w *Writer) writeRow(values []any) (err error) {
+	if w.Pace != nil {
+		if err := w.Pace(); err != nil {
+			return err
+		}
+	}
+
 	if w.usesPacks() {
 		return w.increment.writeRow(values)
 	}

@@ -157,6 +157,7 @@ func (q *queue) gather(waiting tenantHeap, ops, bytes int, maxUsed time.Duration
 			cost += o.cost
 		}
 		if o.state.CompareAndSwap(opWaiting, opTaken) { // fails if it was canceled
+			o.taken = time.Now()
 			group = append(group, o)
 		}
 	}

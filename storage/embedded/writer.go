@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/waits"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	bulkCost = 1 << 20
 	// stepCost is the cost of one batch of a deletion. A transaction takes at most one.
 	stepCost = bulkCost
+	// minRecordedWait exceeds the time that an idle writer takes to wake up.
+	minRecordedWait = time.Millisecond
 )
 
 // The states of an operation. The submitter and the writer race to move it out of opWaiting. If the submitter
@@ -40,6 +43,7 @@ type op struct {
 	run    func(*txn) error
 	cost   int       // bytes it writes, roughly
 	due    time.Time // how long it may linger for batching; zero means urgent
+	taken  time.Time // when its transaction began
 	state  atomic.Int32
 	done   chan error // capacity 1
 	err    error      // the result of run; only the writer accesses it
@@ -103,10 +107,18 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 	if storeapi.IsBatchable(ctx) {
 		o.due = time.Now().Add(lingerTime)
 	}
+
+	queued := time.Now()
 	if !w.queue.put(o) {
 		return errClosed()
 	}
-	return w.await(ctx, o)
+	err := w.await(ctx, o)
+
+	if waited := o.taken.Sub(queued); waited >= minRecordedWait {
+		waits.Database.Count(waited)
+		waits.Database.Trace(ctx, waited)
+	}
+	return err
 }
 
 func (w *writer) await(ctx context.Context, o *op) error {

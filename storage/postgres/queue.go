@@ -8,13 +8,13 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // connQueue shares the connections of a pool between tenants, by the time for which each has held them. Statements
 // wait here and not in the pool, and outside the circuit breaker, because a full pool is not a lost database.
 type connQueue struct {
 	*fair.Queue
-	presence *fair.Presence
 	// answers counts the statements of all pools that the server has answered. A node's renewals and heartbeats raise
 	// it however busy the tenants' pools are.
 	answers func() int64
@@ -22,14 +22,13 @@ type connQueue struct {
 
 // installQueues adds fair queues to the tenants' pools.
 func (s *Store) installQueues() {
-	presence := new(fair.Presence)
 	answers := func() int64 {
 		return s.commits.pool.answers.Load() + s.bulk.pool.answers.Load() + s.leases.answers.Load()
 	}
 
 	for _, p := range []*pool{s.commits.pool, s.bulk.pool} {
-		queue := fair.New(fair.Config{Name: "database", Slots: int(p.Stat().MaxConns()), Presence: presence})
-		p.queue = &connQueue{Queue: queue, presence: presence, answers: answers}
+		queue := fair.New(fair.Config{Name: waits.Database, Slots: int(p.Stat().MaxConns()), LeavesOne: true})
+		p.queue = &connQueue{Queue: queue, answers: answers}
 	}
 }
 
@@ -40,7 +39,6 @@ func (t tenantPool) runQueued(ctx context.Context, do func(context.Context) erro
 		return t.breaker.Run(ctx, do)
 	}
 
-	q.presence.Notice(t.tenant)
 	turn, err := q.Enter(ctx, t.tenant)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -21,7 +22,8 @@ var errNoCap = errors.New("control groups cannot be made here")
 // cpuCap is a cgroup that limits one process to a share of a core.
 type cpuCap struct {
 	dir     string
-	unified bool // cgroup v2
+	unified bool          // cgroup v2
+	period  time.Duration // 0 means capPeriod
 }
 
 // newCPUCap creates a cgroup without a limit. Remove it after its process has exited.
@@ -71,7 +73,7 @@ func (c *cpuCap) hold(pid int) error {
 
 // limit sets the share of a core. 0 removes the limit.
 func (c *cpuCap) limit(share float64) error {
-	period := capPeriod.Microseconds()
+	period := cmp.Or(c.period, capPeriod).Microseconds()
 	quota := int64(share * float64(period))
 	if c.unified {
 		text := fmt.Sprintf("max %d", period)

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 const (
@@ -21,14 +24,11 @@ const (
 // first. It counts the documents processed for each until the first of the others is finished, because until
 // then all of them compete.
 func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
-	slots := sched.NewScheduler(0)
-	open, err := occupy(ctx, slots)
-	if err != nil {
-		return err
-	}
+	slots := sched.NewSlots(waits.ProcessingSlot, runtime.GOMAXPROCS(0))
+	open := occupy(ctx, slots)
 	f := &fairRun{served: make([]int, quietKBs+1), done: make(chan struct{})}
 	at := kbRefs(len(f.served), 1)
-	err = e.onNode(ctx, rigConfig{embedder: embedder, slots: slots, onEvent: f.event}, at, func(r *rig) error {
+	err := e.onNode(ctx, rigConfig{embedder: embedder, slots: slots, onEvent: f.event}, at, func(r *rig) error {
 		defer open()
 		if err := addUnevenly(ctx, r, at); err != nil {
 			return err
@@ -90,24 +90,20 @@ func addUnevenly(ctx context.Context, r *rig, at []kbRef) error {
 
 // occupy takes all processing slots, so that a queue builds up. It returns an idempotent function that frees
 // them.
-func occupy(ctx context.Context, s *sched.Scheduler) (free func(), err error) {
-	var held []func()
-	free = func() {
-		for _, release := range held {
-			release()
-		}
-		held = nil
-	}
-	for i := range sched.DefaultSlots() {
+func occupy(ctx context.Context, s *sched.Slots) (free func()) {
+	var turns []*fair.Turn
+	for isFree := true; isFree; {
 		// Use a different tenant for each slot, because one tenant never gets all of them.
-		release, err := s.Acquire(ctx, fmt.Sprint("occupier-", i), "occupier", 1, sched.Work{})
-		if err != nil {
-			free()
-			return nil, err
-		}
-		held = append(held, release)
+		turn, _ := s.Enter(ctx, fmt.Sprint("occupier-", len(turns))) // the queue is never full
+		turn.SetOrder(fair.Order{IsUrgent: true})
+		turns, isFree = append(turns, turn), turn.TryAcquire()
 	}
-	return free, nil
+
+	return func() {
+		for _, turn := range turns {
+			turn.End()
+		}
+	}
 }
 
 // jain returns Jain's fairness index: 1 if all values are equal, and 1/n if only one is non-zero.

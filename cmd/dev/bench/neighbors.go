@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,8 @@ type neighborsBench struct {
 	tenants          int
 	isMixed          bool
 	lasts            time.Duration
+	hasCgroups       bool
+	cpuLimit         float64
 
 	corpus *corpus
 	quiet  api
@@ -58,6 +61,8 @@ func neighborsMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &b.records, "records", 25_000, changedRecords, "records of each noisy tenant")
 	intVar(fs, &b.clients, "clients", 32, 1, "its concurrent calls")
 	fs.DurationVar(&b.lasts, "lasts", 20*time.Second, "time for each kind of call, and for its control")
+	fs.BoolVar(&b.hasCgroups, "cpu-shares", false, "give each node and its child processes an equal CPU weight")
+	fs.Float64Var(&b.cpuLimit, "cpu-limit", 0, "limit each node and its child processes to so many cores")
 	choicesVar(fs, &b.stores, "stores", []string{"embedded", "postgres", "cluster"}, "the deployments")
 
 	var names []string
@@ -104,9 +109,37 @@ func (b *neighborsBench) startNodes(ctx context.Context, e *env, store string) (
 	return f.members, err
 }
 
+// createCgroups returns a cgroup for each node, or none if no flag asks for them.
+func (b *neighborsBench) createCgroups(e *env) (cgroups []*cpuCap, err error) {
+	if !b.hasCgroups && b.cpuLimit == 0 {
+		return nil, nil
+	}
+
+	for i := range clusterNodes {
+		c, err := newCPUCap(fmt.Sprintf("granary-neighbors-%d-%d", os.Getpid(), i))
+		if err != nil {
+			return nil, err
+		}
+		e.onExit(c.remove)
+
+		c.period = 100 * time.Millisecond // that of Docker and Kubernetes
+		cgroups = append(cgroups, c)
+	}
+	return cgroups, nil
+}
+
 func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error {
+	cgroups, err := b.createCgroups(e)
+	if err != nil {
+		return err
+	}
 	nodes, err := b.startNodes(ctx, e, store)
 	if err != nil {
+		return err
+	}
+
+	// The nodes join their cgroups before they have children, and get their limit after the setup.
+	if err := limitAll(cgroups, nodes, 0); err != nil {
 		return err
 	}
 	settle := func() error {
@@ -130,6 +163,9 @@ func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error 
 	}
 
 	if err := errors.Join(b.createQuietTenant(ctx, nodes[0]), settle()); err != nil {
+		return err
+	}
+	if err := limitAll(cgroups, nodes, b.cpuLimit); err != nil {
 		return err
 	}
 

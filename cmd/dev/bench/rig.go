@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/waits"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed"
@@ -44,7 +46,7 @@ type rig struct {
 type rigConfig struct {
 	embedder  models.Embedder
 	onEvent   func(storeapi.Identity, storeapi.Event) // called after each commit; must be fast
-	slots     *sched.Scheduler                        // nil creates a new scheduler
+	slots     *sched.Slots                            // nil creates new ones
 	trimAfter time.Duration                           // 0 disables trimming
 }
 
@@ -107,7 +109,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 		},
 		Ingestion: actors.Ingestion{
 			Parser: &parser{pool: r.pool},
-			Slots:  cmp.Or(c.slots, sched.NewScheduler(0)),
+			Slots:  cmp.Or(c.slots, sched.NewSlots(waits.ProcessingSlot, runtime.GOMAXPROCS(0))),
 		},
 		Models: actors.Models{Embedder: c.embedder},
 	})

@@ -2,6 +2,7 @@ package clusterops
 
 import (
 	"context"
+	"runtime"
 	"runtime/debug"
 	rtm "runtime/metrics"
 	"sync"
@@ -12,7 +13,6 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/scaling"
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/internal/cores"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -64,7 +64,7 @@ func (w *LoadMeter) sample(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if took := now.Sub(w.at); took > 0 {
-		w.pulse = w.pulse.Beat(min(float64(used-w.used)/float64(took)/float64(cores.Count()), 1))
+		w.pulse = w.pulse.Beat(min(float64(used-w.used)/float64(took)/float64(runtime.GOMAXPROCS(0)), 1))
 	}
 	w.used, w.at = used, now
 	for i, t := range []*latencyCounter{&w.calls, &w.searches} {
@@ -79,7 +79,7 @@ func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
 	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: needed / w.memory}
 
 	// A scan that waits for the OCR service has no slot, but removing its worker would lose its pages.
-	out.SlotUse = min(1, float64(max(s.Slots.InUse, s.Steps.Serving))/float64(cores.Count()))
+	out.SlotUse = min(1, float64(max(s.Slots.InUse, s.Steps.Serving))/float64(runtime.GOMAXPROCS(0)))
 
 	w.mu.Lock()
 	defer w.mu.Unlock()

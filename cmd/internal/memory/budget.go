@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	"granary.dev/granary/cmd/internal/container"
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/sandbox"
 )
 
@@ -43,7 +43,7 @@ func (d Demand) Divide(memory int64) (p Parsers, server int64) {
 	forParsers, useful := memory/4, sandbox.DefaultSize()
 	if d.WorkerOnly {
 		// A tenant gets all parsers but one, and should be able to use every CPU.
-		forParsers, useful = memory/2, cores.Count()+1
+		forParsers, useful = memory/2, runtime.GOMAXPROCS(0)+1
 	}
 
 	p.Bytes = cmp.Or(d.Parsers.Bytes, min(max(memory/4, minForParser), sandbox.DefaultMemory))

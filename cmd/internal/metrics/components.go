@@ -212,7 +212,6 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 			labelSeries[s]{"knowledge_base", func(s s) int64 { return s.ErasureFailures }},
 			labelSeries[s]{"tenant", func(s s) int64 { return s.PurgeFailures }},
 		)...)
-	fields = append(fields, queueFields()...)
 	fields = append(fields, replicaFields()...)
 	return r.register(&statsCollector[s]{stats, fields})
 }

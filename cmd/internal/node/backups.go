@@ -190,6 +190,7 @@ func (n *Node) backups() *storeops.Backups {
 	return &storeops.Backups{
 		Node:        n.cfg.Node,
 		Header:      n.cfg.backupHeader(),
+		Gate:        n.gate,
 		StagingDir:  n.stagingDir(),
 		Schedule:    n.schedule.Load,
 		Ledgers:     n.ledgers.Load,

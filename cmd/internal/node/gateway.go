@@ -58,6 +58,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 		Blobs:     n.store,
 		Verifier:  n.tokens,
 		UploadKey: n.uploadKey,
+		Gate:      n.gate,
 
 		Access: gateway.Access{
 			Operators:            n.tokens,

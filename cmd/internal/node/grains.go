@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,11 +14,12 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/container"
 	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/connector/registry"
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/waits"
 )
 
 // startGrains builds the grains with everything that they use, joins the cluster, and starts the background
@@ -68,7 +70,7 @@ func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err e
 		Tier:       n.tier,
 		Paused:     n.pause.IsPaused,
 		Tuning:     actors.Tuning{LargeIndex: n.cfg.Doubles.LargeIndex, DocumentTable: n.cfg.Doubles.DocumentTable},
-		Presence:   &n.presence,
+		Gate:       n.gate,
 
 		RefreshGrace: n.cfg.Auth.Apps.RefreshGrace,
 
@@ -136,8 +138,7 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		return actors.Ingestion{}, err
 	}
 
-	slots := sched.NewScheduler(0)
-	n.spawn("spare threads", func(ctx context.Context) { cores.KeepSpareThreads(ctx, slots.IsContended) })
+	n.spawn("CPU gate", func(ctx context.Context) { n.gate.Regulate(ctx, container.ThrottledPeriods) })
 
 	// URL sources, websites and connectors share one fetcher, and so one address guard.
 	guarded := n.newFetcher()
@@ -156,7 +157,7 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 			Dial:      guarded.Dialer().Dial,
 			MaxBytes:  guarded.MaxBytes(),
 		},
-		Slots:         slots,
+		Slots:         sched.NewSlots(waits.ProcessingSlot, runtime.GOMAXPROCS(0)),
 		Transcription: transcription,
 		Offloading:    n.newOffloading(parser),
 	}, nil
@@ -175,7 +176,7 @@ func (n *Node) newModels() (m actors.Models, err error) {
 
 	// Calls to an embedding service wait for the network, so they must not hold the slots of CPU work.
 	if remote, ok := m.Embedder.(*embed.Remote); ok {
-		m.EmbedSlots = sched.NewScheduler(0)
+		m.EmbedSlots = sched.NewSlots(waits.PassageEmbedding, runtime.GOMAXPROCS(0))
 		m.Outage = remote.Outage
 		if prefixed := remote.Prefixed(); prefixed != nil {
 			m.PrefixedEmbedder = prefixed

@@ -2,11 +2,11 @@ package node
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/memory"
-	"granary.dev/granary/internal/cores"
 )
 
 // H1: a small container on a large machine is not filled by parsers.
@@ -55,7 +55,7 @@ func TestOneTenantCanParseOnEveryCPUOfAWorker_A10(t *testing.T) {
 	roles := ClusterConfig{Roles: []string{clusterops.RoleWorker}}
 	worker := Completed{Config: Config{Store: "postgres://db/granary", Cluster: roles}}
 
-	cpus := cores.Count()
+	cpus := runtime.GOMAXPROCS(0)
 	for gib, want := range map[int]int{1: 1, 2 * cpus: cpus + 1, 100 * cpus: cpus + 1} {
 		if got, _ := worker.memoryDemand().Divide(int64(gib) << 30); got.Count != want {
 			t.Errorf("%d parsers with %d CPUs and %d GiB, want %d", got.Count, cpus, gib, want)

@@ -139,6 +139,7 @@ func (n *Node) instrumentAudit() error {
 
 func (n *Node) instrumentGrains() error {
 	return errors.Join(
+		n.metrics.Gate(n.gate),
 		n.metrics.Grains(n.grains.Stats),
 		n.metrics.Cluster(n.cluster.Stats, n.cfg.isCluster()),
 		n.metrics.Tokens(n.meters),

@@ -57,7 +57,7 @@ type Node struct {
 	tracer      *tracing.Tracer // nil: tracing is off
 	probe       readiness.Probe
 	load        *clusterops.LoadMeter
-	presence    fair.Presence
+	gate        *fair.Gate
 	usage       *report.Keeper
 	billing     *report.Recorder
 	breakers    *breaker.Set

@@ -2,13 +2,12 @@ package node
 
 import (
 	"cmp"
+	"runtime"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/parsing"
-	"granary.dev/granary/internal/cores"
 )
 
 // processesDocuments reports whether the node parses and embeds.
@@ -23,11 +22,8 @@ func (c *Completed) isWorkerOnly() bool {
 
 // offeredSlots returns how many CPUs the node offers for the processing steps of others.
 func (c *Completed) offeredSlots() int {
-	switch {
-	case c.isWorkerOnly():
-		return cores.Count()
-	case c.processesDocuments():
-		return ingest.BackgroundSlots()
+	if c.processesDocuments() {
+		return runtime.GOMAXPROCS(0)
 	}
 	return 0
 }

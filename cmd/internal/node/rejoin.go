@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -105,6 +107,7 @@ func newNode(cfg Completed, logs io.Writer, from inheritance) *Node {
 		log:       log,
 		billing:   report.NewRecorder(cfg.Node+"#"+uuid.NewString(), log),
 		format:    clusterops.Format{Shared: cfg.isCluster()},
+		gate:      fair.NewGate(runtime.GOMAXPROCS(0)),
 		asker:     &bridge.Bridge{},
 		served:    make(chan error, 1),
 		inherited: from,

@@ -39,5 +39,5 @@ func (n *Node) newLocalReranker() (retrieval.Reranker, error) {
 	}
 	n.push("reranking model", func(context.Context) error { return loaded.Close() })
 	n.log.Info("searches are reranked by a local model", "model", m.Name, "fingerprint", m.Fingerprint)
-	return rerank.NewLocal(loaded, n.cfg.Rerank.Timeout, &n.presence), nil
+	return rerank.NewLocal(loaded, n.cfg.Rerank.Timeout, n.gate.Rerank), nil
 }

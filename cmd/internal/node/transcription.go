@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/transcribe"
+	"granary.dev/granary/internal/waits"
 )
 
 // TranscriptionConfig configures the transcription of audio and video files.
@@ -103,8 +104,7 @@ func (n *Node) newTranscription(p *parsing.Parser) (*ingest.Transcription, error
 	}
 	n.push("transcription", func(context.Context) error { transcriber.Close(); return nil })
 
-	// A scheduler keeps one slot free for other tenants.
-	slots := sched.NewScheduler(n.cfg.Transcription.Concurrency + 1)
+	slots := sched.NewSlots(waits.Transcription, n.cfg.Transcription.Concurrency)
 	return &ingest.Transcription{Transcriber: transcriber, Slots: slots}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,7 +15,6 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	"granary.dev/granary/internal/tracing/tracingtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -186,7 +186,7 @@ func TestErasureAndPartitionsEndAWorkersStep_A10(t *testing.T) {
 
 	erased := &granaryv1.DeleteDocumentRequest{Name: beginScan("erased")}
 	listed, err := host.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{})
-	if err != nil || listed.GetNodes()[1].GetLoad() < 1/float64(cores.Count()) {
+	if err != nil || listed.GetNodes()[1].GetLoad() < 1/float64(runtime.GOMAXPROCS(0)) {
 		t.Errorf("the worker's load lacks its parser: %v, %v", listed, err)
 	}
 	if _, err := host.Documents.DeleteDocument(t.Context(), erased); err != nil {

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/fair"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/bucket"
@@ -44,6 +45,7 @@ type Backups struct {
 	Bucket *bucket.Store
 
 	Audit       *audit.Log // nil on a node that does not serve the API
+	Gate        *fair.Gate
 	Asker       grain.Asker
 	TenantIDs   func(ctx context.Context, after string, limit int) ([]string, error)
 	KeyPepper   caller.Secret
@@ -118,7 +120,10 @@ func (b *Backups) Write(ctx context.Context, start backup.StartFunc) error {
 	w, err := start(h)
 	if err == nil {
 		w.OpenPointer = func(part []byte) (io.ReadCloser, error) { return b.Bucket.OpenPointer(ctx, part) }
-		err = source.Backup(ctx, w)
+		err = b.Gate.Run(ctx, "", func(ctx context.Context) error {
+			w.Pace = func() error { return fair.Checkpoint(ctx) }
+			return source.Backup(ctx, w)
+		})
 	}
 	if errors.Is(err, postgres.ErrBackupNewerSchema) {
 		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,

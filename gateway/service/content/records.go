@@ -30,6 +30,8 @@ func (s documents) BatchUpsertDocuments(
 	if !s.Allows(kb.FeatureBatchUpserts) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	defer s.PaceWrite(ctx, len(req.GetRecords()))()
+
 	u := &upsert{documents: s, owner: owner, key: rpc.TakeRequestID(&req.RequestId)}
 	u.call.Reading = req.GetReading()
 	if u.call.RequestHash, err = hashIfKeyed(ctx, req, u.key); err != nil {
@@ -58,6 +60,8 @@ func (s documents) BatchUpdateDocuments(
 	if err != nil {
 		return nil, err
 	}
+	defer s.PaceWrite(ctx, len(req.GetUpdates()))()
+
 	valid := &v1.BatchUpdateDocumentsRequest{}
 	results, err := admitEach(req.GetUpdates(), func(u *v1.MetadataUpdate) error {
 		// The knowledge base may be on a node of an earlier release, which would ignore these fields.

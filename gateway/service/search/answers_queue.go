@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 const (
@@ -59,6 +60,10 @@ func (q *answerQueue) acquire(
 }
 
 func (q *answerQueue) await(turn *fair.Turn, granted <-chan struct{}, report func(int) error) error {
+	if granted != nil {
+		defer waits.Answers.Record(turn, time.Now())
+	}
+
 	limit := reportedWait
 	if report == nil {
 		limit, report = silentWait, func(int) error { return nil }
@@ -99,7 +104,7 @@ func (q *answerQueue) join(ctx context.Context, tenant, user string) (*fair.Turn
 
 	queue := q.tenants[tenant]
 	if queue == nil {
-		queue = fair.New(fair.Config{Name: "answers", Slots: q.slots, MaxHolding: q.slotsOf, ByArrival: true})
+		queue = fair.New(fair.Config{Slots: q.slots, MaxHolding: q.slotsOf, ByArrival: true})
 		if q.tenants == nil {
 			q.tenants = make(map[string]*fair.Queue)
 		}

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/tracing"
+	"granary.dev/granary/internal/waits"
 )
 
 // Limits of [RemoteConfig].
@@ -182,7 +183,7 @@ func NewRemote(written RemoteConfig) (*Remote, error) {
 	r := &Remote{
 		config:     config,
 		id:         config.id(),
-		connection: &connection{client: client.Open(), queries: fair.New(fair.ForService("embedding"))},
+		connection: &connection{client: client.Open(), queries: fair.New(fair.ForService(waits.QueryEmbedding))},
 	}
 	r.prefixed = r.newPrefixed(written)
 

@@ -2,10 +2,6 @@ package embed
 
 import "context"
 
-// YieldBytes is roughly how much text [BuiltinModel] embeds between yields: batchRows tokens of
-// about four bytes each.
-const YieldBytes = 1800
-
 type turnKey struct{}
 
 // WithYield makes an in-process embedder call turn between batches, so that other work can go

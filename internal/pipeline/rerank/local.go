@@ -35,14 +35,9 @@ type Local struct {
 	queue   *fair.Queue
 }
 
-// NewLocal returns a reranker that scores for one search per CPU at a time. A timeout of 0 is [DefaultTimeout].
-// presence may be nil.
-func NewLocal(model CrossEncoder, timeout time.Duration, presence *fair.Presence) *Local {
-	return &Local{
-		model:   model,
-		timeout: cmp.Or(timeout, DefaultTimeout),
-		queue:   fair.New(fair.ForCores("reranking", presence)),
-	}
+// NewLocal returns a reranker that takes its cores from a queue. A timeout of 0 is [DefaultTimeout].
+func NewLocal(model CrossEncoder, timeout time.Duration, cores *fair.Queue) *Local {
+	return &Local{model: model, timeout: cmp.Or(timeout, DefaultTimeout), queue: cores}
 }
 
 // Blend returns how many hits to rerank, and the weight of [Local.Scores] against the first stage.

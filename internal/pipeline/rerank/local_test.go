@@ -29,11 +29,13 @@ func (m slowModel) Score(ctx context.Context, _ string, _ []string) ([]float32, 
 	}
 }
 
+func cores() *fair.Queue { return fair.NewGate(runtime.GOMAXPROCS(0)).Rerank }
+
 func TestLocalScoresKeepLargeLogitsApart_N4(t *testing.T) {
 	scores, err := rerank.NewLocal(
 		slowModel{logits: []float32{-11, 0, 7, 10}},
 		time.Hour,
-		nil,
+		cores(),
 	).Scores(
 		t.Context(),
 		"q",
@@ -48,7 +50,7 @@ func TestLocalScoresKeepLargeLogitsApart_N4(t *testing.T) {
 func TestALocalRerankerStopsAtItsTimeout_N4(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		_, err := rerank.NewLocal(slowModel{delay: time.Hour}, 0, nil).Scores(t.Context(), "q", nil)
+		_, err := rerank.NewLocal(slowModel{delay: time.Hour}, 0, cores()).Scores(t.Context(), "q", nil)
 		if !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != rerank.DefaultTimeout {
 			t.Errorf("got %v after %s", err, time.Since(start))
 		}
@@ -58,7 +60,7 @@ func TestALocalRerankerStopsAtItsTimeout_N4(t *testing.T) {
 func TestAnOverloadedLocalRerankerFinishesWhatItStarts_N4(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cpus := runtime.GOMAXPROCS(0)
-		local, results := rerank.NewLocal(slowModel{delay: 1500 * time.Millisecond}, 0, nil), make(chan error)
+		local, results := rerank.NewLocal(slowModel{delay: 1500 * time.Millisecond}, 0, cores()), make(chan error)
 		for range 5 * cpus {
 			go func() {
 				_, err := local.Scores(t.Context(), "q", nil)
@@ -77,7 +79,7 @@ func TestAnOverloadedLocalRerankerFinishesWhatItStarts_N4(t *testing.T) {
 
 func TestALocalRerankerServesATenantBesideOneThatOverloadsIt_B6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		local := rerank.NewLocal(slowModel{delay: 1500 * time.Millisecond}, 0, nil)
+		local := rerank.NewLocal(slowModel{delay: 1500 * time.Millisecond}, 0, cores())
 		var noise sync.WaitGroup
 		defer noise.Wait()
 		for range 5 * runtime.GOMAXPROCS(0) {

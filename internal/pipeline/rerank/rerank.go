@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
+	"granary.dev/granary/internal/waits"
 )
 
 // Provider is a type of reranking service, which determines the wire format.
@@ -119,7 +120,7 @@ func New(config Config) (*Reranker, error) {
 		Model:    config.Model,
 		Key:      config.APIKey,
 	}
-	r := &Reranker{config: config, client: client.Open(), queue: fair.New(fair.ForService("reranking"))}
+	r := &Reranker{config: config, client: client.Open(), queue: fair.New(fair.ForService(waits.RerankingService))}
 	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{
 		IsFailure:   isOutage,
 		IsRetryable: service.IsTransient,

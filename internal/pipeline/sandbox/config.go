@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"time"
 
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/parse"
 )
 
@@ -54,7 +53,7 @@ const DefaultMemory = 512 << 20
 const DefaultOCRTime = time.Hour
 
 // DefaultSize is one less than the processors that this process may use, at least 2 and at most 8.
-func DefaultSize() int { return min(max(cores.Count()-1, 2), 8) }
+func DefaultSize() int { return min(max(runtime.GOMAXPROCS(0)-1, 2), 8) }
 
 func (c Config) withDefaults() (Config, error) {
 	if len(c.Command) == 0 {

@@ -17,6 +17,10 @@ import (
 // some 100 MiB before it runs a line of ours, so the limit is MemoryBytes on
 // top of that. What is touched in truth, the watchdog of the parent sees.
 func confine(h hello) error {
+	if err := detachTerminal(); err != nil {
+		return fmt.Errorf("detach from the terminal: %w", err)
+	}
+
 	base, err := mappedData()
 	if err != nil {
 		return err
@@ -46,6 +50,15 @@ func confine(h hello) error {
 		fmt.Fprintf(os.Stderr, "failed to disable network and exec: %v\n", err)
 	}
 	return nil
+}
+
+// detachTerminal gives up the server's controlling terminal, into which the process could otherwise type commands.
+func detachTerminal() error {
+	terminal, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil //nolint:nilerr // there is none
+	}
+	return errors.Join(unix.IoctlSetInt(terminal, unix.TIOCNOTTY, 0), unix.Close(terminal))
 }
 
 // confinesPrograms tells that a worker can become another program, which keeps its limits.

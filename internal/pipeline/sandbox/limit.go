@@ -4,15 +4,17 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // workerLimit bounds the jobs that run at a time. If there are several workers, one tenant gets at
 // most all but one, so that its slow files do not block other tenants.
 //
-// Jobs are otherwise served in order of arrival. Fairness is the caller's concern: a server's jobs
-// each hold a slot of its fair scheduler while they wait for another tenant's.
+// Jobs of one class are otherwise served in order of arrival. Fairness is the caller's concern: a server's jobs
+// each hold a processing slot while they wait for another tenant's.
 //
 // A scan may take an hour, so it also needs a turn, of which there are as many as workers. While scans with turns have
 // all workers, there is one spare worker. Only those scans give up their slots while they have a worker, so a job that
@@ -42,6 +44,7 @@ type claim struct {
 	name     string // of the tenant
 	tenant   *tenantLimit
 	yield    func(wait func() error) error
+	task     *fair.Task // nil for a request
 	paused   fair.Paused
 	granted  chan struct{} // ends a wait for a worker or a turn
 	hasToken bool
@@ -55,14 +58,20 @@ func newWorkerLimit(workers int) *workerLimit {
 // acquire waits for a worker until ctx is done. Release the claim once when the job ends. A job that waits for its
 // tenant's other jobs does so within yield, unless that is nil.
 func (l *workerLimit) acquire(ctx context.Context, tenant string, yield func(wait func() error) error) (*claim, error) {
-	if yield == nil {
-		yield = func(wait func() error) error { return wait() }
+	yieldSlot := func(wait func() error) error {
+		if yield == nil {
+			return wait()
+		}
+		defer fair.Pause(ctx) // the slot comes back with a core
+		return yield(wait)
 	}
+
 	c := &claim{
 		limit:   l,
 		name:    tenant,
 		tenant:  l.addJob(tenant),
-		yield:   yield,
+		yield:   yieldSlot,
+		task:    fair.TaskOf(ctx),
 		paused:  fair.Pause(ctx), // a request needs no core of the server while another process works for it
 		granted: make(chan struct{}, 1),
 	}
@@ -119,6 +128,13 @@ func (l *workerLimit) nextForWorker() *claim {
 
 	endsSoon := func(c *claim) bool { return !c.hasTurn }
 	isFree := len(l.workers) < l.size || !slices.ContainsFunc(l.workers, endsSoon)
+
+	// Previews and small uploads go before background jobs.
+	isRequest := func(c *claim) bool { return !c.task.IsBackground() }
+	if at := slices.IndexFunc(l.forWorker, isRequest); isFree && at >= 0 {
+		return l.forWorker[at]
+	}
+
 	for _, c := range l.forWorker {
 		// A scan takes over the worker of the one whose turn it has got, even if the spare worker is busy.
 		if isFree || c.hasTurn {
@@ -153,6 +169,8 @@ func (c *claim) takeToken(ctx context.Context) error {
 	}
 
 	return c.yield(func() error {
+		defer waits.Parser.Record(ctx, time.Now())
+
 		select {
 		case c.tenant.tokens <- struct{}{}:
 			c.hasToken = true
@@ -166,6 +184,9 @@ func (c *claim) takeToken(ctx context.Context) error {
 // await waits in one of the limit's queues. After an error, the claim can only be released.
 func (c *claim) await(ctx context.Context, queue *[]*claim) error {
 	c.limit.update(func() { *queue = append(*queue, c) })
+	if len(c.granted) == 0 {
+		defer waits.Parser.Record(ctx, time.Now())
+	}
 
 	select {
 	case <-c.granted:

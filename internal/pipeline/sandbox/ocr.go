@@ -113,12 +113,12 @@ func (g *grace) pause(work, most time.Duration) (resume func()) {
 	}
 }
 
-func (g *grace) granted() (cpu, wall time.Duration) {
+func (g *grace) granted() (cpu, wall time.Duration, isWaiting bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wall = g.work + g.waited
 	if !g.since.IsZero() {
 		wall += time.Since(g.since)
 	}
-	return g.work, wall
+	return g.work, wall, !g.since.IsZero()
 }

@@ -26,7 +26,7 @@ func askForPicture(ctx context.Context, p *Pool, f recognizer) (*pipeline.Parsed
 func TestOCRHasItsOwnTimeLimit_K4(t *testing.T) {
 	var g grace
 	resume := g.pause(drawTime, drawTime/2)
-	if cpu, wall := g.granted(); cpu != drawTime/2 || wall < cpu {
+	if cpu, wall, _ := g.granted(); cpu != drawTime/2 || wall < cpu {
 		t.Errorf("granted %v and %v", cpu, wall)
 	}
 	resume()

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/tracing"
@@ -228,7 +229,7 @@ type answer struct {
 // attempt runs the job on one worker. used tells that the worker had served
 // other jobs before.
 func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, used bool, err error) {
-	w, err := p.worker(fresh)
+	w, err := p.worker(ctx, fresh)
 	if err != nil {
 		return answer{}, false, fmt.Errorf("start parse worker: %w", err)
 	}
@@ -333,18 +334,44 @@ func parseError(reason, message string, retryable bool, cause error) error {
 	return &pipeline.Error{Stage: "parse", Reason: reason, Message: message, Retryable: retryable, Err: cause}
 }
 
-// worker takes an idle worker, the last used first, or starts one.
-func (p *Pool) worker(fresh bool) (*process, error) {
-	p.mu.Lock()
-	if n := len(p.idle); n > 0 && !fresh {
-		w := p.idle[n-1]
-		p.idle = p.idle[:n-1]
-		p.mu.Unlock()
-		w.timer.Stop()
+// worker takes an idle worker, or starts one.
+func (p *Pool) worker(ctx context.Context, fresh bool) (*process, error) {
+	if fresh {
+		return startProcess(p.spawner, p.cfg)
+	}
+
+	isBackground := fair.TaskOf(ctx).IsBackground()
+	w := p.takeIdle(isBackground)
+	if w != nil && (isBackground || !w.hasLowPriority) {
 		return w, nil
 	}
-	p.mu.Unlock()
+
+	// A priority cannot be raised again, and the new worker needs the old one's memory.
+	if w != nil {
+		w.stop(p.cfg)
+	}
 	return startProcess(p.spawner, p.cfg)
+}
+
+// takeIdle takes the idle worker that was used last, preferably one with the given priority. It may return nil.
+func (p *Pool) takeIdle(hasLowPriority bool) *process {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.idle) == 0 {
+		return nil
+	}
+
+	at := len(p.idle) - 1
+	for i, w := range p.idle {
+		if w.hasLowPriority == hasLowPriority {
+			at = i
+		}
+	}
+
+	w := p.idle[at]
+	p.idle = slices.Delete(p.idle, at, at+1)
+	w.timer.Stop()
+	return w
 }
 
 // release puts a worker back, or replaces it after enough jobs. A worker that has

@@ -23,6 +23,8 @@ type process struct {
 	stderr *headBuffer
 	jobs   int         // served
 	timer  *time.Timer // ends it when it has been idle for long
+
+	hasLowPriority bool // for the rest of its life
 }
 
 // spawner starts processes from one thread that lives as long as the pool: the
@@ -204,6 +206,10 @@ func (p *process) watch(ctx context.Context, c Config, more *grace, stop <-chan 
 	began := time.Now()
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
+
+	yielding := newYielder(ctx, p, start.cpu)
+	defer yielding.resume()
+
 	for {
 		v := verdictNone
 		select {
@@ -212,12 +218,13 @@ func (p *process) watch(ctx context.Context, c Config, more *grace, stop <-chan 
 		case <-ctx.Done():
 			v = verdictCancelled
 		case <-tick.C:
-			cpu, wall := more.granted()
+			cpu, wall, isWaiting := more.granted()
 			if u, err := usageOf(p.pid()); measured && err == nil {
+				yielding.update(u.cpu, isWaiting)
 				u.cpu -= cpu
 				v = judge(u, start, c)
 			}
-			if v == verdictNone && time.Since(began)-wall > c.WallTime {
+			if v == verdictNone && time.Since(began)-wall-yielding.starved > c.WallTime {
 				v = verdictWall
 			}
 		}

@@ -103,6 +103,8 @@ func misbehave(in parse.Input, jobs int) (*pipeline.Parsed, error) {
 		return result(strings.Join(os.Environ(), " ")), nil
 	case "mmap":
 		return result(tryMapping(2 << 30)), nil
+	case "terminal":
+		return result(tryTerminal()), nil
 	case "net":
 		_, err := net.Dial("tcp", "127.0.0.1:1")
 		return result(fmt.Sprint(err)), nil
@@ -114,6 +116,14 @@ func misbehave(in parse.Input, jobs int) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	return result(strconv.Itoa(os.Getpid()) + " " + strconv.Itoa(jobs) + " " + string(data)), nil
+}
+
+func tryTerminal() string {
+	f, err := os.Open("/dev/tty")
+	if err == nil {
+		_ = f.Close()
+	}
+	return fmt.Sprint(err)
 }
 
 func result(text string) *pipeline.Parsed {

@@ -155,15 +155,14 @@ func (s *scan) read(ctx context.Context, p parse.Picture) ([]parse.Recognized, e
 // callEngine enforces the job's time limit. Waits and replays do not count, so that neighbors cost a scan no pages.
 func (s *scan) callEngine(job context.Context, p parse.Picture) ([]parse.Recognized, error) {
 	if s.spent < s.timeLimit {
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(job, s.timeLimit-s.spent)
-		defer cancel()
-
+		ctx, stop := withTimeLimit(job, s.timeLimit-s.spent)
 		pages, err := s.engine.Recognize(ctx, p)
-		if !s.isReplaying() {
-			s.spent += time.Since(began)
+		wasStopped := ctx.Err() != nil
+
+		if took := stop(); !s.isReplaying() {
+			s.spent += took
 		}
-		if err == nil || ctx.Err() == nil {
+		if err == nil || !wasStopped {
 			return pages, err
 		}
 	}

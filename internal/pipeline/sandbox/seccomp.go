@@ -43,6 +43,10 @@ func deniedCalls() []uint32 {
 		unix.SYS_SETNS,
 		unix.SYS_PIVOT_ROOT,
 		unix.SYS_CHROOT,
+
+		// These would escape a low priority.
+		unix.SYS_SETSID,
+		unix.SYS_SETPGID,
 	}
 }
 

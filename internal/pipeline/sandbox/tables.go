@@ -48,7 +48,7 @@ func (p *Pool) exchange(ctx context.Context, tenant string, run func(*process) e
 	}
 	defer c.release()
 
-	w, err := p.worker(false)
+	w, err := p.worker(ctx, false)
 	if err != nil {
 		return "", fmt.Errorf("start table worker: %w", err)
 	}

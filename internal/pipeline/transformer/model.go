@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline/transformer/encoder"
 	"granary.dev/granary/internal/pipeline/transformer/tokenizer"
 )
@@ -208,6 +209,11 @@ func newPool(size int) pool {
 }
 
 func (p pool) acquire(ctx context.Context) (*encoder.Workspace, error) {
+	// The passes that have the workspaces may be waiting for this one's core.
+	if task := fair.TaskOf(ctx); task != nil {
+		task.Release()
+	}
+
 	select {
 	case p.slots <- struct{}{}:
 		return p.spare.Get().(*encoder.Workspace), nil

@@ -6,6 +6,7 @@ import (
 	"math"
 	"runtime"
 
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/pipeline/embed/attention"
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 )
@@ -69,14 +70,17 @@ func (n *Network) Forward(ctx context.Context, ws *Workspace, in Input) ([]float
 	p.lookUp(in)
 	outputs := p.length
 	for i := range n.Layers {
-		if err := ctx.Err(); err != nil {
+		if err := fair.Checkpoint(ctx); err != nil {
 			return nil, err
 		}
 		if i == len(n.Layers)-1 && !n.MeanPooling {
 			outputs = 1 // nothing reads the other rows
 		}
 		p.attend(&n.Layers[i], outputs)
-		eachBlock(outputs, func(first, rows int) { p.feedForward(&n.Layers[i], first, rows) })
+		eachBlock(outputs, func(first, rows int) {
+			_ = fair.Checkpoint(ctx) // the next layer returns the error
+			p.feedForward(&n.Layers[i], first, rows)
+		})
 	}
 	p.normalize(ws.hidden, outputs, n.FinalNorm)
 	pooled := p.pool(min(in.Unpooled, outputs-1), outputs)

@@ -23,8 +23,13 @@ type load struct {
 	limit      int
 }
 
+func acquire(ctx context.Context, s *sched.Slots, tenant, kb string, limit int, p sched.Priority) (func(), error) {
+	slot := s.New(ctx, sched.Work{Tenant: tenant, KB: kb, Limit: limit, Priority: p})
+	return slot.Release, slot.Take()
+}
+
 // serve runs loads for a duration and returns the slot time that each one got.
-func serve(s *sched.Scheduler, d time.Duration, seed uint64, loads []load) []time.Duration {
+func serve(s *sched.Slots, d time.Duration, seed uint64, loads []load) []time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	got := make([]time.Duration, len(loads))
@@ -35,7 +40,7 @@ func serve(s *sched.Scheduler, d time.Duration, seed uint64, loads []load) []tim
 			r := rand.New(rand.NewPCG(seed, uint64(i*1000+j)))
 			all.Go(func() {
 				for {
-					release, err := s.Acquire(ctx, l.tenant, l.kb, l.limit, sched.Work{})
+					release, err := acquire(ctx, s, l.tenant, l.kb, l.limit, sched.PriorityKeywords)
 					if err != nil {
 						return
 					}
@@ -88,7 +93,7 @@ func TestOneNoisyNeighbourTakesNoMoreThanItsShare_P3(t *testing.T) {
 						}
 						loads = append(loads, l)
 					}
-					got := serve(sched.NewScheduler(4), 2*time.Minute, seed, loads)
+					got := serve(sched.NewSlots("", 3), 2*time.Minute, seed, loads)
 					if j := jain(got); j < 0.95 {
 						t.Errorf("Jain index %.3f of %v", j, got)
 					}
@@ -105,7 +110,7 @@ func TestIdleTimeIsNotBanked(t *testing.T) {
 	for _, among := range []string{"tenants", "knowledge bases"} {
 		t.Run(among, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := sched.NewScheduler(2)
+				s := sched.NewSlots("", 1)
 				back := load{tenant: "back", kb: "kb", workers: 8, unit: 20 * time.Millisecond, limit: 100}
 				busy := load{tenant: "busy", kb: "kb", workers: 8, unit: 20 * time.Millisecond, limit: 100}
 				if among != "tenants" {
@@ -129,7 +134,7 @@ func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
 			const slots, limit, tenants = 5, 3, 4
-			s := sched.NewScheduler(slots)
+			s := sched.NewSlots("", slots-1)
 			var mu sync.Mutex
 			running, perTenant := 0, make(map[string]int)
 			var all sync.WaitGroup
@@ -141,7 +146,7 @@ func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 					time.Sleep(time.Duration(r.IntN(200)) * time.Millisecond)
 					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(60))*time.Millisecond)
 					defer cancel()
-					release, err := s.Acquire(ctx, tenant, kb, limit, sched.Work{})
+					release, err := acquire(ctx, s, tenant, kb, limit, sched.PriorityKeywords)
 					if err != nil {
 						return
 					}
@@ -168,12 +173,12 @@ func TestSlotsAreNeverLostNorExceeded_B4(t *testing.T) {
 }
 
 // checkSlots verifies that exactly the expected number of slots can be acquired.
-func checkSlots(t *testing.T, s *sched.Scheduler, slots int) {
+func checkSlots(t *testing.T, s *sched.Slots, slots int) {
 	t.Helper()
 	var releases []func()
 	for i := range slots {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		release, err := s.Acquire(ctx, fmt.Sprintf("last%d", i), "kb", 1, sched.Work{})
+		release, err := acquire(ctx, s, fmt.Sprintf("last%d", i), "kb", 1, sched.PriorityKeywords)
 		cancel()
 		if err != nil {
 			t.Fatalf("slot %d of %d is lost", i+1, slots)
@@ -182,7 +187,7 @@ func checkSlots(t *testing.T, s *sched.Scheduler, slots int) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if _, err := s.Acquire(ctx, "more", "kb", 1, sched.Work{}); err == nil {
+	if _, err := acquire(ctx, s, "more", "kb", 1, sched.PriorityKeywords); err == nil {
 		t.Error("there is a slot too many")
 	}
 	for _, release := range releases {
@@ -194,21 +199,21 @@ func checkSlots(t *testing.T, s *sched.Scheduler, slots int) {
 func TestTenantAtItsLimitHoldsUpNobody_B4(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(4)
-		first, err := s.Acquire(t.Context(), "a", "kb", 1, sched.Work{})
+		s := sched.NewSlots("", 3)
+		first, err := acquire(t.Context(), s, "a", "kb", 1, sched.PriorityKeywords)
 		if err != nil {
 			t.Fatal(err)
 		}
 		waiting := make(chan func())
 		go func() {
-			release, err := s.Acquire(t.Context(), "a", "kb", 1, sched.Work{})
+			release, err := acquire(t.Context(), s, "a", "kb", 1, sched.PriorityKeywords)
 			if err != nil {
 				t.Error(err)
 			}
 			waiting <- release
 		}()
 		synctest.Wait()
-		other, err := s.Acquire(t.Context(), "b", "kb", 1, sched.Work{})
+		other, err := acquire(t.Context(), s, "b", "kb", 1, sched.PriorityKeywords)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -229,14 +234,14 @@ func TestTenantAtItsLimitHoldsUpNobody_B4(t *testing.T) {
 func TestBulkLoadLeavesASlotForTheNextTenant_P3(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(3)
+		s := sched.NewSlots("", 2)
 		var running, most atomic.Int64
 		ctx, stop := context.WithCancel(t.Context())
 		var flood sync.WaitGroup
 		for range 50 {
 			flood.Go(func() {
 				for {
-					release, err := s.Acquire(ctx, "flood", "kb", 100, sched.Work{})
+					release, err := acquire(ctx, s, "flood", "kb", 100, sched.PriorityKeywords)
 					if err != nil {
 						return
 					}
@@ -251,7 +256,7 @@ func TestBulkLoadLeavesASlotForTheNextTenant_P3(t *testing.T) {
 			time.Sleep(1500 * time.Millisecond)
 			synctest.Wait()
 			start := time.Now()
-			release, err := s.Acquire(t.Context(), "calm", "kb", 100, sched.Work{})
+			release, err := acquire(t.Context(), s, "calm", "kb", 100, sched.PriorityKeywords)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -269,30 +274,25 @@ func TestBulkLoadLeavesASlotForTheNextTenant_P3(t *testing.T) {
 	})
 }
 
-// A5: the cost of a task is estimated from its size. While a large task runs, the small tasks of another
+// A5: while a large task runs, the small tasks of another
 // knowledge base get the slots, instead of alternating with large ones.
 func TestSlotsAreSharedByCostNotByNumber_A5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(8)
-		unit := func(kb string, bytes int64) func() {
-			release, err := s.Acquire(t.Context(), "t", kb, 5, sched.Work{Stage: sched.StageEmbed, Bytes: bytes})
+		s := sched.NewSlots("", 7)
+		unit := func(kb string) func() {
+			release, err := acquire(t.Context(), s, "t", kb, 5, sched.PriorityEmbedding)
 			if err != nil {
 				t.Error(err)
 				return func() {}
 			}
 			return release
 		}
-		for range 50 { // a byte takes a millisecond
-			release := unit("warm", 10)
-			time.Sleep(10 * time.Millisecond)
-			release()
-		}
 		var hold []func()
 		for range 4 {
-			hold = append(hold, unit("warm", 1))
+			hold = append(hold, unit("warm"))
 		}
-		large := unit("large", 1000)
+		large := unit("large")
 		var order []string
 		var mu sync.Mutex
 		var all sync.WaitGroup
@@ -302,7 +302,7 @@ func TestSlotsAreSharedByCostNotByNumber_A5(t *testing.T) {
 				if i%2 == 0 {
 					kb, bytes = "large", 1000
 				}
-				release := unit(kb, bytes)
+				release := unit(kb)
 				mu.Lock()
 				order = append(order, kb)
 				mu.Unlock()
@@ -327,75 +327,17 @@ func TestSlotsAreSharedByCostNotByNumber_A5(t *testing.T) {
 	})
 }
 
-// A5: while a tenant with less usage is active, a bulk load is held one slot below its fair share, but for
-// at most half a second.
-func TestBulkLoadYieldsButIsNotStarved_A5(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(3) // as with two CPUs
-		ctx, stop := context.WithCancel(t.Context())
-		var running, overlap, served atomic.Int64
-		var calmAtWork atomic.Bool
-		var all sync.WaitGroup
-		for range 8 {
-			all.Go(func() {
-				for {
-					release, err := s.Acquire(ctx, "flood", "kb", 100, sched.Work{})
-					if err != nil {
-						return
-					}
-					running.Add(1)
-					if calmAtWork.Load() {
-						overlap.Add(1)
-					}
-					served.Add(1)
-					time.Sleep(20 * time.Millisecond)
-					running.Add(-1)
-					release()
-				}
-			})
-		}
-		time.Sleep(10*time.Second + 7*time.Millisecond)
-		calm := func(units int) {
-			calmAtWork.Store(true)
-			for range units {
-				release, err := s.Acquire(t.Context(), "calm", "kb", 100, sched.Work{})
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				time.Sleep(20 * time.Millisecond)
-				release()
-				time.Sleep(2 * time.Millisecond) // the store writes between two tasks
-			}
-			calmAtWork.Store(false)
-		}
-		calm(10)
-		if n := overlap.Load(); n > 0 {
-			t.Errorf("%d units of the flood began beside the single document", n)
-		}
-		before := served.Load()
-		calm(1000) // 22 s of work, far more than the banked credit
-		if n := served.Load() - before; n < 300 {
-			t.Errorf("the flood got %d units beside 1000 of the other's", n)
-		}
-		stop()
-		all.Wait()
-	})
-}
-
-// A5: a constantly active tenant with little usage does not halve the throughput of a bulk load, because
-// it is charged for the holdback.
+// A5: a constantly active tenant with little usage does not halve the throughput of a bulk load.
 func TestLightTenantDoesNotIdleTheNode_A5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(3)
+		s := sched.NewSlots("", 2)
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var all sync.WaitGroup
 		all.Go(func() {
 			for ctx.Err() == nil {
-				if release, err := s.Acquire(ctx, "little", "kb", 100, sched.Work{}); err == nil {
+				if release, err := acquire(ctx, s, "little", "kb", 100, sched.PriorityKeywords); err == nil {
 					time.Sleep(2 * time.Millisecond)
 					release()
 				}
@@ -404,7 +346,7 @@ func TestLightTenantDoesNotIdleTheNode_A5(t *testing.T) {
 		})
 		var flood time.Duration
 		for ctx.Err() == nil {
-			if release, err := s.Acquire(ctx, "flood", "kb", 100, sched.Work{}); err == nil {
+			if release, err := acquire(ctx, s, "flood", "kb", 100, sched.PriorityKeywords); err == nil {
 				time.Sleep(20 * time.Millisecond)
 				release()
 				flood += 20 * time.Millisecond
@@ -422,8 +364,8 @@ func TestLightTenantDoesNotIdleTheNode_A5(t *testing.T) {
 func TestKeywordIndexingGoesBeforeEmbedding_K5(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := sched.NewScheduler(1)
-		release, err := s.Acquire(t.Context(), "t", "busy", 9, sched.Work{Stage: sched.StageParse})
+		s := sched.NewSlots("", 1)
+		release, err := acquire(t.Context(), s, "t", "busy", 9, sched.PriorityKeywords)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -431,10 +373,10 @@ func TestKeywordIndexingGoesBeforeEmbedding_K5(t *testing.T) {
 		var all sync.WaitGroup
 		for _, u := range []struct {
 			kb    string
-			stage sched.Stage
-		}{{"idle", sched.StageEmbed}, {"busy", sched.StageEmbed}, {"busy", sched.StageAnalyze}, {"busy", sched.StageParse}} {
+			stage sched.Priority
+		}{{"idle", sched.PriorityEmbedding}, {"busy", sched.PriorityEmbedding}, {"busy", sched.PriorityKeywords}, {"busy", sched.PriorityKeywords}} {
 			all.Go(func() {
-				release, err := s.Acquire(t.Context(), "t", u.kb, 9, sched.Work{Stage: u.stage})
+				release, err := acquire(t.Context(), s, "t", u.kb, 9, u.stage)
 				if err != nil {
 					t.Error(err)
 					return
@@ -448,7 +390,7 @@ func TestKeywordIndexingGoesBeforeEmbedding_K5(t *testing.T) {
 		time.Sleep(time.Second)
 		release()
 		all.Wait()
-		if want := []string{"busy1", "busy0"}; len(order) != 4 || !slices.Equal(order[:2], want) {
+		if want := []string{"busy2", "busy2"}; len(order) != 4 || !slices.Equal(order[:2], want) {
 			t.Errorf("got %v, want %v first", order, want)
 		}
 	})
