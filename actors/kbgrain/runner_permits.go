@@ -64,10 +64,10 @@ func (r *runner) isBacklogged() bool {
 
 // isSmallUpload reports whether a document's processing counts as a request: it is small, and no part of a backlog.
 func (r *runner) isSmallUpload(d *kb.Document) bool {
-	const maxBytes, maxPending = 256 << 10, 8
+	const maxBytes = 256 << 10
 
 	pending := r.kb.Documents.Queue()
-	return d.Source.Size <= maxBytes && pending.Waiting+pending.Running <= maxPending &&
+	return d.Source.Size <= maxBytes && pending.Waiting+pending.Running < longQueue &&
 		r.cfg.Permits.Running(r.permitKey()) < backlogRuns
 }
 

@@ -36,14 +36,16 @@ type neighborsBench struct {
 	tenants          int
 	isMixed          bool
 	lasts            time.Duration
+	isBalanced       bool
 	hasCgroups       bool
 	cpuLimit         float64
 
-	corpus *corpus
-	quiet  api
-	sent   atomic.Int64 // numbers the requests, so that none is answered from a cache
-	isOver atomic.Bool  // the noise should end
-	quota  embeddingQuota
+	corpus   *corpus
+	quiet    api
+	gateways []*server    // that the quiet tenant searches through
+	sent     atomic.Int64 // numbers the requests, so that none is answered from a cache
+	isOver   atomic.Bool  // the noise should end
+	quota    embeddingQuota
 }
 
 // quietResult is what the quiet tenant saw.
@@ -62,6 +64,7 @@ func neighborsMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &b.clients, "clients", 32, 1, "its concurrent calls")
 	fs.DurationVar(&b.lasts, "lasts", 20*time.Second, "time for each kind of call, and for its control")
 	fs.BoolVar(&b.hasCgroups, "cpu-shares", false, "give each node and its child processes an equal CPU weight")
+	fs.BoolVar(&b.isBalanced, "balanced", false, "send the searches to each node in turn, as a load balancer does")
 	fs.Float64Var(&b.cpuLimit, "cpu-limit", 0, "limit each node and its child processes to so many cores")
 	choicesVar(fs, &b.stores, "stores", []string{"embedded", "postgres", "cluster"}, "the deployments")
 
@@ -169,6 +172,11 @@ func (b *neighborsBench) runOn(ctx context.Context, e *env, store string) error 
 		return err
 	}
 
+	b.gateways = nodes[:1]
+	if b.isBalanced {
+		b.gateways = nodes
+	}
+
 	alone := b.probe(ctx)
 	note("%s, alone: searches %s; uploads %s", store, alone.searches, alone.uploads)
 
@@ -260,7 +268,8 @@ func (b *neighborsBench) probe(ctx context.Context) (r quietResult) {
 		})
 	})
 	r.searches = probeUntil(sending, quietSearchEvery, func() error {
-		return b.quiet.find(ctx, b.corpus.question(int(b.sent.Add(1)), quietDocuments))
+		n := int(b.sent.Add(1))
+		return b.quiet.at(b.gateways[n%len(b.gateways)]).find(ctx, b.corpus.question(n, quietDocuments))
 	})
 	uploading.Wait()
 
