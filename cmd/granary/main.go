@@ -57,6 +57,7 @@ func command(env cmdutil.Env) *cobra.Command {
 		masterkey.Command(),
 		model.Command(env),
 		node.ParseWorkerCommand(),
+		node.CompilePDFModuleCommand(),
 	}
 	env.CheckConfig = node.CheckConfig
 	return cli.Root(env)

@@ -26,6 +26,7 @@ func (n *Node) newImageWorkers(p *parsing.Parser) (*parsing.Images, error) {
 		WallTime:    imageWallTime,
 		OCRTime:     imageWallTime,
 		CacheDir:    n.pdfCacheDir(),
+		PDFModule:   p.PDFModule,
 		Logger:      n.log,
 	})
 	if err != nil {

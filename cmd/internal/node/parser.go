@@ -7,10 +7,13 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/spf13/cobra"
+
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cmd/internal/parsing"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/parse/pdf"
 	"granary.dev/granary/internal/pipeline/sandbox"
 )
 
@@ -25,6 +28,12 @@ func (n *Node) newParser() (*parsing.Parser, error) {
 			return nil, err
 		}
 	}
+
+	if err := pdf.LinkPrecompiled(precompiledPDFDir, cache); err != nil {
+		n.log.Warn("failed to use the precompiled PDF module; the first PDF will compile it", "error", err)
+	}
+	module := sandbox.NewPDFModule()
+
 	p := n.cfg.Parse
 	pool, err := sandbox.NewPool(sandbox.Config{
 		InlineText:  true,
@@ -34,6 +43,7 @@ func (n *Node) newParser() (*parsing.Parser, error) {
 		WallTime:    p.WallTime,
 		OCRTime:     n.cfg.OCR.DocumentTime,
 		CacheDir:    cache,
+		PDFModule:   module,
 		Logger:      n.log,
 	})
 	if err != nil {
@@ -45,11 +55,25 @@ func (n *Node) newParser() (*parsing.Parser, error) {
 		return nil, err
 	}
 	n.push("OCR", func(context.Context) error { closeOCR(); return nil })
-	return &parsing.Parser{Pool: pool, OCR: recognizer, ScratchDir: tmp}, nil
+	return &parsing.Parser{Pool: pool, PDFModule: module, OCR: recognizer, ScratchDir: tmp}, nil
 }
 
 // pdfCacheDir holds the compiled PDF module.
 func (n *Node) pdfCacheDir() string { return filepath.Join(n.cfg.Data, "cache", "pdf") }
+
+// precompiledPDFDir is where container images have the compiled PDF module, because a pod's data directory starts empty.
+const precompiledPDFDir = "/usr/lib/granary/pdf"
+
+// CompilePDFModuleCommand is `granary compile-pdf-module`, which the build of an image runs.
+func CompilePDFModuleCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    "compile-pdf-module FOLDER",
+		Short:  "Compile the PDF parser for this machine; servers look for it in " + precompiledPDFDir,
+		Hidden: true,
+		Args:   cobra.ExactArgs(1),
+		RunE:   func(_ *cobra.Command, args []string) error { return pdf.Precompile(args[0]) },
+	}
+}
 
 func (n *Node) newFetcher() *fetch.Fetcher {
 	f := n.cfg.Fetch

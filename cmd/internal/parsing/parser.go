@@ -27,8 +27,9 @@ const maxInMemorySource = 1 << 20
 // Parser parses documents in a pool of sandbox processes.
 type Parser struct {
 	Pool       *sandbox.Pool
-	OCR        parse.Recognizer // nil: none
-	ScratchDir string           // for the temporary files of large sources
+	PDFModule  *sandbox.PDFModule // that of Pool, for other pools to share
+	OCR        parse.Recognizer   // nil: none
+	ScratchDir string             // for the temporary files of large sources
 }
 
 // Parse implements ingest.Parser.

@@ -40,6 +40,9 @@ type Config struct {
 	// CacheDir keeps the compiled PDF module between workers; without it the
 	// first PDF of every worker costs seconds. Default "": none.
 	CacheDir string
+	// PDFModule fills CacheDir once, outside of any job. Default nil: each worker
+	// that finds the cache empty compiles, within the limits of its job.
+	PDFModule *PDFModule
 	// Limits of every parse; see parse.DefaultLimits.
 	Limits parse.Limits
 	// Logger receives what workers write to standard error. Default: discarded.

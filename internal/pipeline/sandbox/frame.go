@@ -40,6 +40,9 @@ type jobFrame struct {
 	Scan        pipeline.ScanPlan `json:"scan,omitzero"`
 	HasReadings bool              `json:"has_readings,omitempty"`
 
+	// StopAtPDF means that the [PDFModule] is not ready.
+	StopAtPDF bool `json:"stop_at_pdf,omitempty"`
+
 	// View replaces the parse. See [writeView] for its answer.
 	View *viewFrame `json:"view,omitempty"`
 

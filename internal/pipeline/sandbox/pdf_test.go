@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
@@ -32,7 +33,10 @@ func TestPDFFitsAWorker(t *testing.T) {
 		t.Skip("the race detector multiplies what the compiler takes; run it without")
 	}
 	dir := t.TempDir()
-	p := newPool(t, "parse-worker", Config{CacheDir: dir, MaxJobs: 1})
+	p := newPool(t, "parse-worker", Config{CacheDir: dir, MaxJobs: 1, PDFModule: NewPDFModule()})
+	if got := wantText(t, p, "a.eml", mailWithPDF); !strings.Contains(got, "Grain is dry") {
+		t.Errorf("the first PDF, an attachment, is missing from %q", got)
+	}
 	for range 2 {
 		if got := wantText(t, p, "a.pdf", tinyPDF); got != "Grain is dry" {
 			t.Errorf("got %q", got)

@@ -80,6 +80,8 @@ type Request struct {
 
 	view *viewFrame // nil for a parse
 	scan *scan
+
+	compiles bool // the job fills the cache, see [PDFModule]
 }
 
 // Parse parses a source in a worker. It waits for a free worker as long as ctx
@@ -107,15 +109,14 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 		}
 	}
 
-	c, err := p.acquire(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	defer c.release()
-	span.Event("parser_taken") // the wait for it is over
+	err = p.withWorker(ctx, r, func(c *claim) (err error) {
+		span.Event("parser_taken") // the wait for it is over
 
-	r.scan = p.newScan(r, c)
-	return p.parseInTurns(ctx, r)
+		r.scan = p.newScan(r, c)
+		out, err = p.parseInTurns(ctx, r)
+		return err
+	})
+	return out, err
 }
 
 // parseInTurns runs a job again after each suspension, and keeps its recognized text for a retry if OCR fails.
@@ -131,7 +132,7 @@ func (p *Pool) parseInTurns(ctx context.Context, r Request) (*pipeline.Parsed, e
 		a, err = p.run(ctx, r)
 	}
 
-	if s.interrupted && !r.NoResume {
+	if (s.interrupted || needsPDFModule(err)) && !r.NoResume {
 		p.resume.keep(source, s.done)
 	}
 	if a.parsed != nil && a.parsed.ScanPart != nil {
@@ -243,6 +244,7 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 		Limits:    p.cfg.Limits,
 		OCR:       r.OCR != nil,
 		View:      r.view,
+		StopAtPDF: p.cfg.PDFModule.isPending() && !r.compiles,
 
 		Scan:        r.Scan,
 		HasReadings: len(r.Scan.Known.ByPicture) > 0,
@@ -281,6 +283,9 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 	// A scan has as much time as if this parse had drawn its known pictures too.
 	pictures.pages = len(r.Scan.Known.ByPicture)
 	pictures.more.work = min(time.Duration(pictures.pages)*drawTime, p.cfg.OCRTime)
+	if r.compiles {
+		pictures.more.work = compileTime
+	}
 
 	var asked func(int) (error, error)
 	if job.OCR {

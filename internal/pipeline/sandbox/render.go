@@ -60,23 +60,25 @@ func (p *Pool) runView(ctx context.Context, spanName string, r Request) (_ view,
 	}
 	defer p.users.Done()
 
-	c, err := p.acquire(ctx, r)
-	if err != nil {
-		return view{}, err
-	}
-	defer c.release()
+	// A source can be read only once, so it stays loaded if the job must wait for the PDF module.
+	unload := func() {}
+	defer func() { unload() }()
 
-	if r.Load != nil {
-		unload, err := r.Load(&r)
-		if err != nil {
-			return view{}, err
+	var a answer
+	err = p.withWorker(ctx, r, func(*claim) (err error) {
+		if r.Load != nil {
+			loaded, err := r.Load(&r)
+			if err != nil {
+				return err
+			}
+			r.Load, unload = nil, loaded
 		}
-		defer unload()
-	}
 
-	r.scan = p.newScan(r, nil)
-	a, err := p.run(ctx, r)
-	return a.view, asRenderError(err)
+		r.scan = p.newScan(r, nil)
+		a, err = p.run(ctx, r)
+		return asRenderError(err)
+	})
+	return a.view, err
 }
 
 // asRenderError restates the limits that a worker has exceeded, whose errors speak of parsing.

@@ -98,14 +98,15 @@ func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, e engine) erro
 func answerJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, e engine) error {
 	var parsed *pipeline.Parsed
 	var viewed view
-	err := withSource(r, w, j, func(in parse.Input) (err error) {
+	run := func(ctx context.Context, in parse.Input) (err error) {
 		if j.View != nil {
 			viewed, err = j.View.run(ctx, e, in)
 		} else {
 			parsed, err = e.Parse(ctx, in)
 		}
 		return err
-	})
+	}
+	err := withSource(r, w, j, stoppingAtPDF(ctx, j, run))
 
 	if j.View != nil && err == nil {
 		return writeView(w, j.ID, viewed)

@@ -37,6 +37,11 @@ const maxPDFInstances = 8
 // instance returns a new instance of the module with its own memory, so that no document sees data of another.
 // The first caller's memoryPages sets the memory limit of all instances.
 func (e *Engine) instance(ctx context.Context, memoryPages uint32) (pdfium.Pdfium, error) {
+	if cancel, ok := ctx.Value(cancelKey{}).(context.CancelCauseFunc); ok { // see CancelAtFirstUse
+		cancel(ErrModuleNeeded)
+		return nil, ErrModuleNeeded
+	}
+
 	pool, err := e.start(memoryPages)
 	if err != nil {
 		return nil, err
