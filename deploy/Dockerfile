@@ -1,17 +1,20 @@
 # Builds an image equivalent to that of `make release`:
 #   docker build --file deploy/Dockerfile --tag granary .
 FROM --platform=$BUILDPLATFORM golang:1.27.3 AS build
-ARG TARGETOS TARGETARCH
+ARG TARGETOS TARGETARCH BUILDARCH
 WORKDIR /source
 COPY . .
 ENV CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH
 RUN go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary ./cmd/granary
 RUN cd cmd/granary-kms && go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary-kms .
-RUN mkdir /out/data
+RUN mkdir /out/data /out/lib
+# The compiled PDF module saves each new container up to 15 CPU seconds. It cannot be cross-compiled.
+RUN if [ "$TARGETARCH" = "$BUILDARCH" ]; then /out/bin/granary compile-pdf-module /out/lib/pdf && chmod -R a+rX /out/lib; fi
 
 # The base image has CA certificates, time zones and user 65532, but no shell. complete.Dockerfile builds on this image.
 FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/bin/ /usr/bin/
+COPY --from=build /out/lib/ /usr/lib/granary/
 COPY LICENSE NOTICE /usr/share/doc/granary/
 COPY deploy/image/granary.yaml /etc/granary/granary.yaml
 COPY --from=build --chown=65532:65532 /out/data /var/lib/granary

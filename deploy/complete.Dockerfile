@@ -15,6 +15,8 @@ RUN apt-get update \
 COPY --from=granary /usr/bin/granary /usr/bin/granary-kms /usr/bin/
 COPY --from=granary /usr/share/doc/granary/ /usr/share/doc/granary/
 COPY --from=granary /etc/granary/ /etc/granary/
+# The small image lacks the compiled PDF module if it was built on another architecture.
+RUN granary compile-pdf-module /usr/lib/granary/pdf && chmod -R a+rX /usr/lib/granary
 
 # The models are outside /var/lib/granary, because a volume would hide them there.
 ENV GRANARY_MODELS_DIR=/usr/share/granary/models

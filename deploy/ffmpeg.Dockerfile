@@ -11,6 +11,8 @@ RUN apt-get update \
 COPY --from=granary /usr/bin/granary /usr/bin/granary-kms /usr/bin/
 COPY --from=granary /usr/share/doc/granary/ /usr/share/doc/granary/
 COPY --from=granary /etc/granary/ /etc/granary/
+# The small image lacks the compiled PDF module if it was built on another architecture.
+RUN granary compile-pdf-module /usr/lib/granary/pdf && chmod -R a+rX /usr/lib/granary
 VOLUME /var/lib/granary
 ENV GRANARY_MODELS_DIR=/var/lib/granary/models
 EXPOSE 8080 9464 7946/tcp 7946/udp 7947

@@ -12,6 +12,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -197,7 +199,33 @@ func (r *release) imageFiles(ctx context.Context, k kind, platform string) ([]fi
 	if err != nil {
 		return nil, err
 	}
-	return append(append(files, texts...), k.files...), nil
+	module, err := r.pdfModule(ctx, k, platform)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(files, texts, module, k.files), nil
+}
+
+// pdfModule returns the compiled PDF module for the server's image. It cannot be cross-compiled, so the image of
+// another platform gets none, and its containers compile it for their first PDF.
+func (r *release) pdfModule(ctx context.Context, k kind, platform string) ([]file, error) {
+	if k.name != "granary" || platform != runtime.GOOS+"/"+runtime.GOARCH {
+		return nil, nil
+	}
+
+	program, err := r.own(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(r.work, "pdf-")
+	if err != nil {
+		return nil, err
+	}
+
+	if _, err := command(ctx, r.work, nil, program, "compile-pdf-module", dir); err != nil {
+		return nil, err
+	}
+	return filesBelow(dir, "usr/lib/granary/pdf")
 }
 
 // authorities returns Mozilla's root certificates. It omits those that are trusted only for older certificates,
