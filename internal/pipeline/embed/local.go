@@ -137,7 +137,7 @@ const contextWeight = 0.18
 // embedPassage returns the weighted mean of the vectors of a passage and of its context. The mean is not
 // normalized, so that its dot product with a query is the weighted mean of two cosines. contexts caches vectors.
 func (l *loadedLocal) embedPassage(ctx context.Context, in Input, contexts map[string][]float32) ([]float32, error) {
-	texts := []string{in.Text}
+	texts := []string{omitLinkAddresses(in.Text)}
 	if !isBlank(in.Context) && contexts[in.Context] == nil {
 		texts = append(texts, in.Context)
 	}
