@@ -15,6 +15,7 @@
 //	replicas   P14 searches of one knowledge base on one node and with replicas, and its first hit after a kill
 //	bulk       P18 CPU time and embedding requests of reindex, restore and mass deletion, compared with the import
 //	workers    P21 ingestion of PDFs into one knowledge base, on one node and with workers
+//	vectors    P24 wait for the recommended model's vectors of real documents, compared with another binary
 //	shop       L7  CPU time of import, search as you type and results pages, compared with Meilisearch
 //	neighbors  P20 latency of a quiet tenant beside each kind of costly call, compared with CPU load outside the server
 //	memory     B7  indexes of three times a node's budget, and the time until more nodes end the reloads
@@ -82,6 +83,7 @@ func run(ctx context.Context, args []string) error {
 		"replicas":    replicasMode,
 		"bulk":        bulkMode,
 		"workers":     workersMode,
+		"vectors":     vectorsMode,
 		"shop":        shopMode,
 		"neighbors":   neighborsMode,
 		"memory":      memoryMode,

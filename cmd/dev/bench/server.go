@@ -83,6 +83,16 @@ func (s *server) hasData() bool {
 	return err == nil
 }
 
+// sharePDFModule gives a new server the PDF module that another one of the run has compiled.
+func (s *server) sharePDFModule() error {
+	module, cache := filepath.Join(s.env.dir, "pdf"), filepath.Join(s.dir, "cache")
+	return errors.Join(
+		os.MkdirAll(module, 0o700),
+		os.MkdirAll(cache, 0o700),
+		os.Symlink(module, filepath.Join(cache, "pdf")),
+	)
+}
+
 // start returns when the server is ready.
 func (s *server) start(ctx context.Context) (err error) {
 	if s.ports == nil {

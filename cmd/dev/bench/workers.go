@@ -162,13 +162,7 @@ func (b *workersBench) start(ctx context.Context, name string, threads []int) (f
 
 // startNode starts a node that has the compiled PDF module, as each has after its first PDF.
 func (b *workersBench) startNode(ctx context.Context, m *server, limit *cpuCap) error {
-	module, cache := filepath.Join(b.env.dir, "pdf"), filepath.Join(m.dir, "cache")
-	err := errors.Join(
-		os.MkdirAll(module, 0o700),
-		os.MkdirAll(cache, 0o700),
-		os.Symlink(module, filepath.Join(cache, "pdf")),
-	)
-	if err != nil {
+	if err := m.sharePDFModule(); err != nil {
 		return err
 	}
 
@@ -181,7 +175,7 @@ func (b *workersBench) startNode(ctx context.Context, m *server, limit *cpuCap) 
 
 	warmUp := m.api
 	warmUp.kb = "warm-up"
-	_, err = ingestFiles(ctx, warmUp, b.files[:1])
+	_, err := ingestFiles(ctx, warmUp, b.files[:1])
 	return err
 }
 
@@ -197,8 +191,13 @@ func ingestFiles(ctx context.Context, a api, files []string) (chunks int64, err 
 			return 0, err
 		}
 
+		spec := &granaryv1.DocumentSpec{
+			KnowledgeBase: a.kb,
+			DocumentId:    fmt.Sprint("d", i),
+			DisplayName:   filepath.Base(path),
+		}
 		request := &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: a.kb, DocumentId: fmt.Sprint("d", i)},
+			Spec:   spec,
 			Source: &granaryv1.CreateDocumentRequest_Data{Data: data},
 		}
 		if err := a.call(ctx, "DocumentService/CreateDocument", request, nil); err != nil {
