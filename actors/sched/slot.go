@@ -42,7 +42,7 @@ const (
 )
 
 // smallUploadTime is the CPU time after which a task of a small upload has proved to be no small job, such as a scan.
-const smallUploadTime = 200 * time.Millisecond
+const smallUploadTime = 500 * time.Millisecond
 
 // Work describes a task.
 type Work struct {

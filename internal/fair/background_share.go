@@ -27,19 +27,16 @@ const (
 	increase = 1.08
 	// throttlingPenalty counts a step in which the cgroup was throttled as so many late probes.
 	throttlingPenalty = 3
-	// throttlingMemory is for how long after that the CPU limit counts as the bottleneck.
-	throttlingMemory = time.Minute
 )
 
 // backgroundShare is the CPU time that background work gets beside requests. The gate's mutex guards it.
 type backgroundShare struct {
 	cores, least, most float64
 
-	paidUntil   time.Time // when the share will have covered all that was used
-	resumeAt    time.Time // the earliest time of the next grant
-	throttledAt time.Time
-	usedAt      time.Time
-	sharedAt    time.Time // when it was last used beside another tenant's calls
+	paidUntil time.Time // when the share will have covered all that was used
+	resumeAt  time.Time // the earliest time of the next grant
+	usedAt    time.Time
+	sharedAt  time.Time // when it was last used beside another tenant's calls
 }
 
 func newBackgroundShare(cores int) backgroundShare {
@@ -104,11 +101,10 @@ func (g *Gate) adjust(late, queued int, wasThrottled bool) (isInUse bool) {
 	s := &g.share
 
 	if wasThrottled {
-		s.throttledAt = time.Now()
 		late += throttlingPenalty
 	}
 
-	// A tenant that is alone gives up its import's speed only for requests that really wait.
+	// A tenant that is alone gives up more than one core only for requests that wait at the gate.
 	if time.Since(s.sharedAt) > callGap {
 		late = 0
 	}

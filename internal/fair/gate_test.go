@@ -234,7 +234,7 @@ func TestTasksThatHangBlockNoOthers_B6(t *testing.T) {
 	})
 }
 
-func TestAChildProcessPausesOnlyAtTheCPULimit_B6(t *testing.T) {
+func TestAChildProcessCountsTowardsTheBackgroundShare_B6(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		var used atomic.Int64
 		task := n.Begin(t.Context(), "noisy", 0)
@@ -251,10 +251,9 @@ func TestAChildProcessPausesOnlyAtTheCPULimit_B6(t *testing.T) {
 			return float64(used.Load()) / 5000
 		}
 
+		wantCores(t, "alone", measure(), 1)
 		n.search("quiet", 8, 0)
-		wantCores(t, "without a limit", measure(), 1)
-		n.isThrottled.Store(true)
-		wantCores(t, "at the limit", measure(), 0.4)
+		wantCores(t, "under endless searches", measure(), 0.4)
 	})
 }
 

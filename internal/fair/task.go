@@ -159,8 +159,7 @@ func (t *Task) Waited() time.Duration { return t.waited }
 func (t *Task) IsBackground() bool { return t != nil && t.allowance.Load() <= 0 }
 
 // ChargeProcess accounts for CPU time that a child process has used for the task, on any goroutine. It reports whether
-// the process must yield to requests. A low priority suffices for that, except under a CPU limit, which ignores
-// priorities. The process then counts towards the background share, and must pause until resumeAt.
+// the process must yield to requests. It then counts towards the background share, and must pause until resumeAt.
 func (t *Task) ChargeProcess(used time.Duration) (mustYield bool, resumeAt time.Time) {
 	if t == nil || t.allowance.Add(-int64(used)) > 0 {
 		return false, resumeAt
@@ -174,7 +173,7 @@ func (t *Task) ChargeProcess(used time.Duration) (mustYield bool, resumeAt time.
 	}
 
 	g.noteUse(t.tenant)
-	if used > 0 && time.Since(g.share.throttledAt) < throttlingMemory {
+	if used > 0 {
 		resumeAt = g.share.charge(used)
 	}
 	return true, resumeAt

@@ -31,6 +31,7 @@ const (
 const (
 	ProcessingSlot Resource = "processing_slot"
 	Parser         Resource = "parser"
+	PDFModule      Resource = "pdf_module"
 	Password       Resource = "password"
 	RequestMemory  Resource = "request_memory"
 	IndexMemory    Resource = "index_memory"
@@ -50,7 +51,7 @@ const (
 // Resources lists all resources.
 var Resources = [...]Resource{
 	Search, Read, Rerank, Upload, Scan, Load, Background,
-	ProcessingSlot, Parser, Password, RequestMemory, IndexMemory, Database, Answers,
+	ProcessingSlot, Parser, PDFModule, Password, RequestMemory, IndexMemory, Database, Answers,
 	QueryEmbedding, PassageEmbedding, RerankingService, Transcription, Breaker,
 }
 

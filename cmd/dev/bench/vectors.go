@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"time"
 
-	"granary.dev/granary/internal/cores"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
@@ -130,5 +130,5 @@ func (b *vectorsBench) report(results []*vectorsResult) {
 
 	meanWait := func(r vectorsResult) float64 { return r.wait.Seconds() / float64(b.rounds) }
 	compare("P24 wait for final vectors", "%.1f s", meanWait)
-	compare("P24 busy cores", "%.2f of "+strconv.Itoa(cores.Count()), vectorsResult.busyCores)
+	compare("P24 busy cores", "%.2f of "+strconv.Itoa(runtime.GOMAXPROCS(0)), vectorsResult.busyCores)
 }

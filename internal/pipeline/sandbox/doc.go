@@ -14,7 +14,7 @@
 //   - CPU time of every job measured by the parent, with RLIMIT_CPU as a stop
 //     that works even if the parent hangs, and a wall-clock deadline;
 //   - no network, no other programs (seccomp), an environment without secrets,
-//     a session of its own, and a death signal that takes it down with the
+//     no terminal, and a death signal that takes it down with the
 //     server.
 //
 // A worker cannot recognise the text of a picture, which takes a program or a
@@ -34,6 +34,7 @@
 //     read and the result must pass parse.Check;
 //   - with several workers no tenant holds all of them;
 //   - scans never keep other jobs from a worker for long, and the scans of different tenants take turns;
+//   - the time for which a background job yields to requests counts towards none of its limits;
 //   - after Close no worker and no goroutine is left.
 //
 // A worker's life: lazily started → idle ⇄ busy (one job at a time) → stopped

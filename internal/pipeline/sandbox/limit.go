@@ -130,8 +130,7 @@ func (l *workerLimit) nextForWorker() *claim {
 	isFree := len(l.workers) < l.size || !slices.ContainsFunc(l.workers, endsSoon)
 
 	// Previews and small uploads go before background jobs.
-	isRequest := func(c *claim) bool { return !c.task.IsBackground() }
-	if at := slices.IndexFunc(l.forWorker, isRequest); isFree && at >= 0 {
+	if at := slices.IndexFunc(l.forWorker, (*claim).isRequest); isFree && at >= 0 {
 		return l.forWorker[at]
 	}
 
@@ -155,6 +154,14 @@ func (l *workerLimit) isContended() bool {
 	defer l.mu.Unlock()
 	return len(l.forWorker) > 0
 }
+
+func (l *workerLimit) isAwaitedByRequest() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.forWorker, (*claim).isRequest)
+}
+
+func (c *claim) isRequest() bool { return !c.task.IsBackground() }
 
 func without(claims []*claim, c *claim) []*claim {
 	return slices.DeleteFunc(claims, func(other *claim) bool { return other == c })

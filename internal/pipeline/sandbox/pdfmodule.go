@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/parse/pdf"
-	"granary.dev/granary/internal/tracing"
+	"granary.dev/granary/internal/waits"
 )
 
 const (
@@ -75,10 +75,7 @@ func (p *Pool) withClaim(ctx context.Context, r Request, job func(*claim) error)
 	return job(c)
 }
 
-func (p *Pool) awaitPDFModule(ctx context.Context, r Request) (err error) {
-	ctx, span := tracing.Start(ctx, "pdf_module.wait")
-	defer func() { span.End(pipeline.FailureOf(err)) }()
-
+func (p *Pool) awaitPDFModule(ctx context.Context, r Request) error {
 	// The compilation belongs to the pool, so that it goes on if the job that began it is canceled.
 	module := p.cfg.PDFModule
 	module.begin.Do(func() { p.users.Go(p.compilePDFModule) })
@@ -88,6 +85,8 @@ func (p *Pool) awaitPDFModule(ctx context.Context, r Request) (err error) {
 
 	return p.wait(ctx, func(ctx context.Context) error {
 		wait := func() error {
+			defer waits.PDFModule.Record(ctx, time.Now())
+
 			select {
 			case <-module.ready:
 				return nil

@@ -292,7 +292,7 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }
 	}
 	stop, judged := make(chan struct{}), make(chan verdict, 1)
-	go func() { judged <- w.watch(ctx, p.cfg, &pictures.more, stop) }()
+	go func() { judged <- w.watch(ctx, p.cfg, p.limit, &pictures.more, stop) }()
 	a := w.do(job, r.Data, asked)
 	close(stop)
 	v := <-judged

@@ -10,8 +10,12 @@ import (
 )
 
 // yielder makes the process of a background job yield to requests, as the node's gate says. It belongs to the watchdog.
+//
+// It lowers the priority of the process, and pauses it when it exceeds the background share. A low priority alone is not
+// enough: a CPU limit ignores it, and the kernel lets the server's threads queue on one core while the process has another.
 type yielder struct {
 	process *process
+	limit   *workerLimit
 	task    *fair.Task    // nil for a request
 	job     *atomic.Int64 // also counts starved, for withTimeLimit; may be nil
 
@@ -43,8 +47,8 @@ func withTimeLimit(ctx context.Context, limit time.Duration) (_ context.Context,
 	}
 }
 
-func newYielder(ctx context.Context, p *process, cpu time.Duration) *yielder {
-	y := &yielder{process: p, task: fair.TaskOf(ctx), cpu: cpu, measuredAt: time.Now()}
+func newYielder(ctx context.Context, p *process, limit *workerLimit, cpu time.Duration) *yielder {
+	y := &yielder{process: p, limit: limit, task: fair.TaskOf(ctx), cpu: cpu, measuredAt: time.Now()}
 	y.job, _ = ctx.Value(starvationKey{}).(*atomic.Int64)
 
 	y.update(cpu, false)
@@ -67,13 +71,19 @@ func (y *yielder) update(cpu time.Duration, isWaiting bool) {
 		}
 	}
 
+	// A pause would also delay a request that waits for this worker.
+	if y.limit.isAwaitedByRequest() {
+		y.resume()
+		return
+	}
+
 	mustYield, resumeAt := y.task.ChargeProcess(used)
 	if mustYield && lowerPriority(p.pid()) { // each time, because a thread that was just starting is missed
 		p.hasLowPriority = true
 	}
 
 	switch {
-	case resumeAt.After(now) && p.hasLowPriority:
+	case resumeAt.Sub(now) > watchEvery && p.hasLowPriority: // a shorter pause is added to the next one
 		y.resumeAt = resumeAt
 		setPaused(p.cmd.Process, true)
 	case !mustYield || !now.Before(y.resumeAt):

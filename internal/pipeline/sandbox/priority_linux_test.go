@@ -67,7 +67,7 @@ func TestAStarvedProcessKeepsItsTimeAndOneThatHangsDoesNot_B6(t *testing.T) {
 	defer regulating.Wait()
 	defer cancel()
 
-	// The node is at its CPU limit, so the worker is also paused.
+	// The node is at its CPU limit, so the worker is paused for most of the time.
 	var periods atomic.Int64
 	regulating.Go(func() { gate.Regulate(ctx, func() int64 { return periods.Add(1) }) })
 	regulating.Go(func() {

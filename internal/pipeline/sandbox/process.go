@@ -200,14 +200,14 @@ const watchEvery = 20 * time.Millisecond
 
 // watch measures the worker until stop is closed, and kills it when the job
 // has used up its memory or time.
-func (p *process) watch(ctx context.Context, c Config, more *grace, stop <-chan struct{}) verdict {
+func (p *process) watch(ctx context.Context, c Config, limit *workerLimit, more *grace, stop <-chan struct{}) verdict {
 	start, err := usageOf(p.pid())
 	measured := err == nil
 	began := time.Now()
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 
-	yielding := newYielder(ctx, p, start.cpu)
+	yielding := newYielder(ctx, p, limit, start.cpu)
 	defer yielding.resume()
 
 	for {

@@ -51,7 +51,7 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 		return nil, fmt.Errorf("start %s: %w", program.Args[0], err)
 	}
 	stop, judged := make(chan struct{}), make(chan verdict, 1)
-	go func() { judged <- w.watch(run, cfg, &grace{}, stop) }()
+	go func() { judged <- w.watch(run, cfg, p.limit, &grace{}, stop) }()
 	err = w.cmd.Wait()
 	close(stop)
 	switch v := <-judged; {

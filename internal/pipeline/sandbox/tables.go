@@ -60,7 +60,7 @@ func (p *Pool) exchange(ctx context.Context, tenant string, run func(*process) e
 
 	stop := make(chan struct{})
 	judged := make(chan verdict, 1)
-	go func() { judged <- w.watch(jobCtx, p.cfg, &grace{}, stop) }()
+	go func() { judged <- w.watch(jobCtx, p.cfg, p.limit, &grace{}, stop) }()
 	err = run(w)
 	close(stop)
 
