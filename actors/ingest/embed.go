@@ -336,7 +336,7 @@ func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.E
 		return nil, err
 	}
 
-	return j.callEmbedder(embed.WithYield(slot.Context(), func(context.Context) error { return slot.Requeue() }), in)
+	return j.callEmbedder(requeuing(slot), in)
 }
 
 // embedCoalesced combines the texts into one request with those of other documents of the knowledge base.

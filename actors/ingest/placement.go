@@ -87,15 +87,19 @@ func (j *Job) embedAnywhere(ctx context.Context, in []embed.Input) ([]pipeline.E
 		return j.embedCoalesced(ctx, &service.Batches, in)
 	}
 
-	isBackground := j.Model.Interim != nil
-	isCheap := !isBackground && textBytes(in) < minOffloadedPassages
+	embedHere, isSlow := j.embedWithSlot, j.Model.Interim != nil
+	if isSlow {
+		embedHere = j.embedOnFreeSlots
+	}
+
+	isCheap := !isSlow && textBytes(in) < minOffloadedPassages
 	if j.Pipeline.Dispatcher == nil || !j.Model.IsInProcess() || isCheap {
-		return j.embedWithSlot(ctx, in)
+		return embedHere(ctx, in)
 	}
 
 	local := func() ([]pipeline.Embedding, error) {
 		j.offloaded = false
-		return j.embedWithSlot(ctx, in)
+		return embedHere(ctx, in)
 	}
 
 	defer j.Profile.Begin(offload.InStep)()
