@@ -41,8 +41,17 @@ const (
 	PriorityReindex   // no user is waiting
 )
 
-// smallUploadTime is the CPU time after which a task of a small upload has proved to be no small job, such as a scan.
-const smallUploadTime = 500 * time.Millisecond
+// allowance returns the CPU time for which a task counts as a request.
+func (p Priority) allowance() time.Duration {
+	switch p {
+	case PrioritySmallUpload:
+		return 500 * time.Millisecond // a small file that needs more, such as a scan, is no small job
+	case PriorityPreview:
+		return math.MaxInt64
+	default:
+		return 0
+	}
+}
 
 // Work describes a task.
 type Work struct {
@@ -71,14 +80,7 @@ func (s *Slots) New(ctx context.Context, w Work) *Slot {
 		return slot
 	}
 
-	var allowance time.Duration
-	if w.Priority == PrioritySmallUpload {
-		allowance = smallUploadTime
-	} else if w.Priority == PriorityPreview {
-		allowance = math.MaxInt64
-	}
-
-	slot.task = s.cores.Begin(ctx, w.Tenant, allowance)
+	slot.task = s.cores.Begin(ctx, w.Tenant, w.Priority.allowance())
 	slot.ctx = slot.task
 	return slot
 }
