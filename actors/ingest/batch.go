@@ -174,8 +174,12 @@ func tryEmbedding(ctx context.Context, lead *Job, items []*batchItem) bool {
 	if chunks > lead.Pipeline.ChunksPerBatch(lead.Model.Name()) && !lead.Model.NeedsVectors() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*embedTarget)
+
+	// This is no deadline, because the gate would let the batch overtake requests to meet one.
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer time.AfterFunc(2*embedTarget, cancel).Stop()
+
 	return embedItems(ctx, lead, items) == nil
 }
 

@@ -59,6 +59,7 @@ func (m *Manager) Saving() bool { return m.snapshots.saving != nil }
 func (m *Manager) InterruptSave() bool {
 	if m.Saving() {
 		m.snapshots.saving.interrupted.Store(true)
+		m.hurrySave()
 	}
 	return m.Saving()
 }

@@ -2,7 +2,6 @@ package sched
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"granary.dev/granary/internal/fair"
@@ -47,7 +46,7 @@ func (p Priority) allowance() time.Duration {
 	case PrioritySmallUpload:
 		return 500 * time.Millisecond // a small file that needs more, such as a scan, is no small job
 	case PriorityPreview:
-		return math.MaxInt64
+		return 30 * time.Second // about as long as a user watches
 	default:
 		return 0
 	}
@@ -108,10 +107,11 @@ func (s *Slot) Take() (err error) {
 
 func (s *Slot) acquire() (err error) {
 	w := &s.work
-	if w.Priority == PrioritySmallUpload && s.task.IsBackground() {
+	if w.Priority <= PriorityPreview && s.task.IsBackground() {
 		w.Priority = PriorityKeywords
 	}
 
+	s.waited = s.task.Waited()
 	if s.turn, err = s.slots.Enter(s.ctx, w.Tenant); err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (s *Slot) acquire() (err error) {
 		Rank:     int(w.Priority),
 		Group:    w.KB,
 		Limit:    max(1, w.Limit),
-		IsUrgent: w.Priority == PrioritySmallUpload && s.task != nil,
+		IsUrgent: w.Priority <= PriorityPreview && s.task != nil,
 	})
 	return s.turn.Acquire(s.ctx)
 }
@@ -134,7 +134,6 @@ func (s *Slot) Release() {
 	if s.task != nil {
 		s.task.End()
 		s.slots.cores.Usage.Add(s.work.Tenant, s.work.KB, max(0, held-(s.task.Waited()-s.waited)))
-		s.waited = s.task.Waited()
 	}
 }
 

@@ -38,7 +38,7 @@ func (t *tenantPermits) backlog() (documents int64) {
 	return documents
 }
 
-// Count returns the current slot usage. Small uploads beyond the total are left out.
+// Count returns the current slot usage. Urgent tasks beyond the total are left out.
 func (s *Slots) Count() SlotStats {
 	stats, total := s.Stats(), int64(s.perTenant+1)
 	return SlotStats{Total: total, InUse: min(int64(stats.Holding), total), Waiting: int64(stats.Waiting)}

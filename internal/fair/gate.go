@@ -85,8 +85,9 @@ func (g *Gate) admitsRequest(q *Queue, s *share) bool {
 		// No kind of request starves, also if another one waits for it with a core, as a search does for a load.
 		return true
 	case s.holding == 0:
-		// Requests cannot be interrupted, so a newcomer may exceed the cores by one.
-		return free >= 0
+		// Requests cannot be interrupted, so a newcomer may exceed the cores by one. For its search only other
+		// searches count, because the rest can take long.
+		return free >= 0 || q == g.Search && q.stats.Holding <= g.cores
 	case g.callers.hasNeighbor(s.tenant):
 		// When Go's processors are all busy, each step of a neighbor's request waits 10 ms or more for one.
 		return free > 1

@@ -180,6 +180,16 @@ func TestAllKindsOfRequestsShareTheSameCores_B6(t *testing.T) {
 	}
 }
 
+func TestOneTenantCannotUseUpTheCoreForNewcomers_B6(t *testing.T) {
+	g := NewGate(2)
+	for _, q := range g.requests {
+		takeAll(t, q, "noisy")
+	}
+	if got := len(takeAll(t, g.Search, "quiet")); got != 1 {
+		t.Errorf("another tenant gets %d searches", got)
+	}
+}
+
 func TestASmallUploadIsARequestUntilItProvesCostly_B6(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		n.search("other", 8, 0)

@@ -18,11 +18,11 @@ type Task struct {
 	tenant    string
 	turn      atomic.Pointer[Turn]
 	allowance atomic.Int64 // the nanoseconds of CPU time for which it still counts as a request
+	waited    atomic.Int64 // nanoseconds
 
 	grantedAt time.Time
 	charged   time.Duration // to the allowance
-	waited    time.Duration
-	waitUntil time.Time // zero if there is no deadline
+	waitUntil time.Time     // zero if there is no deadline
 }
 
 type taskKey struct{}
@@ -106,7 +106,7 @@ func Checkpoint(ctx context.Context) error {
 	began := time.Now()
 	_ = t.nextTurn().Acquire(wait) // after waitUntil, the task goes on without a grant
 	t.grantedAt = time.Now()
-	t.waited += t.grantedAt.Sub(began)
+	t.AddWait(t.grantedAt.Sub(began))
 	return ctx.Err()
 }
 
@@ -152,8 +152,20 @@ func (t *Task) Hurry() {
 	t.turn.Load().Release() // ends a wait for the background share
 }
 
-// Waited returns for how long the task has waited at checkpoints.
-func (t *Task) Waited() time.Duration { return t.waited }
+// AddWait records that the task or its child process could not compute. Any goroutine may call it, also on a nil Task.
+func (t *Task) AddWait(d time.Duration) {
+	if t != nil {
+		t.waited.Add(int64(d))
+	}
+}
+
+// Waited returns the sum of those times, and of the waits at checkpoints.
+func (t *Task) Waited() time.Duration {
+	if t == nil {
+		return 0
+	}
+	return time.Duration(t.waited.Load())
+}
 
 // IsBackground reports whether the task no longer counts as a request. It is false for a nil Task.
 func (t *Task) IsBackground() bool { return t != nil && t.allowance.Load() <= 0 }

@@ -26,6 +26,7 @@ import (
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
+	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
@@ -69,6 +70,7 @@ func fullRegistry(t *testing.T) *Registry {
 			1<<30,
 		),
 		r.Trail(func() auditchain.Stats { return auditchain.Stats{} }),
+		r.Gate(fair.NewGate(1)),
 		r.Grains(func() actors.Stats { return actors.Stats{} }),
 		r.Cluster(
 			func() cluster.Stats { return cluster.Stats{} },

@@ -54,9 +54,9 @@ func confine(h hello) error {
 
 // detachTerminal gives up the server's controlling terminal, into which the process could otherwise type commands.
 func detachTerminal() error {
-	terminal, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	terminal, err := openTerminal()
 	if err != nil {
-		return nil //nolint:nilerr // there is none
+		return nil //nolint:nilerr // there is none, see workerAttr
 	}
 	return errors.Join(unix.IoctlSetInt(terminal, unix.TIOCNOTTY, 0), unix.Close(terminal))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/internal/fair"
@@ -20,7 +21,8 @@ import (
 // all workers, there is one spare worker. Only those scans give up their slots while they have a worker, so a job that
 // waits with its slot always waits for one that can proceed.
 type workerLimit struct {
-	size int
+	size            int
+	waitingRequests atomic.Int32 // for a worker or a call of OCR
 
 	mu        sync.Mutex
 	tenants   map[string]*tenantLimit // only tenants with running or waiting jobs
@@ -155,10 +157,20 @@ func (l *workerLimit) isContended() bool {
 	return len(l.forWorker) > 0
 }
 
-func (l *workerLimit) isAwaitedByRequest() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.forWorker, (*claim).isRequest)
+// beginWait records a wait for the process of another job. While a request waits, no process is paused.
+func (c *claim) beginWait(ctx context.Context, isRequest bool) (end func()) {
+	began := time.Now()
+	if isRequest {
+		c.limit.waitingRequests.Add(1)
+	}
+
+	return func() {
+		if isRequest {
+			c.limit.waitingRequests.Add(-1)
+		}
+		c.task.AddWait(time.Since(began))
+		waits.Parser.Record(ctx, began)
+	}
 }
 
 func (c *claim) isRequest() bool { return !c.task.IsBackground() }
@@ -192,7 +204,8 @@ func (c *claim) takeToken(ctx context.Context) error {
 func (c *claim) await(ctx context.Context, queue *[]*claim) error {
 	c.limit.update(func() { *queue = append(*queue, c) })
 	if len(c.granted) == 0 {
-		defer waits.Parser.Record(ctx, time.Now())
+		// The wait for a turn can last as long as a scan, which must not run unpaused for all that time.
+		defer c.beginWait(ctx, c.isRequest() && queue != &c.limit.forTurn)()
 	}
 
 	select {

@@ -2,11 +2,11 @@ package sandbox
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/waits"
 )
 
 // yielder makes the process of a background job yield to requests, as the node's gate says. It belongs to the watchdog.
@@ -16,8 +16,7 @@ import (
 type yielder struct {
 	process *process
 	limit   *workerLimit
-	task    *fair.Task    // nil for a request
-	job     *atomic.Int64 // also counts starved, for withTimeLimit; may be nil
+	task    *fair.Task // nil for a request
 
 	cpu        time.Duration // of the process, when it was last measured
 	measuredAt time.Time
@@ -26,15 +25,14 @@ type yielder struct {
 	starved time.Duration
 }
 
-type starvationKey struct{}
-
-// withTimeLimit is [context.WithTimeout] by a clock that stands still while a process under ctx starves. stop returns
-// the time on that clock.
+// withTimeLimit is [context.WithTimeout] by a clock that stands still while the task of ctx waits for the CPU.
+// stop returns the time on that clock.
 func withTimeLimit(ctx context.Context, limit time.Duration) (_ context.Context, stop func() time.Duration) {
-	began, starved := time.Now(), new(atomic.Int64)
-	elapsed := func() time.Duration { return time.Since(began) - time.Duration(starved.Load()) }
+	task := fair.TaskOf(ctx)
+	began, waited := time.Now(), task.Waited()
+	elapsed := func() time.Duration { return time.Since(began) - (task.Waited() - waited) }
 
-	ctx, cancel := context.WithCancel(context.WithValue(ctx, starvationKey{}, starved))
+	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
 		for elapsed() < limit && ctxtime.Sleep(ctx, limit-elapsed()) == nil {
@@ -49,8 +47,6 @@ func withTimeLimit(ctx context.Context, limit time.Duration) (_ context.Context,
 
 func newYielder(ctx context.Context, p *process, limit *workerLimit, cpu time.Duration) *yielder {
 	y := &yielder{process: p, limit: limit, task: fair.TaskOf(ctx), cpu: cpu, measuredAt: time.Now()}
-	y.job, _ = ctx.Value(starvationKey{}).(*atomic.Int64)
-
 	y.update(cpu, false)
 	return y
 }
@@ -66,13 +62,11 @@ func (y *yielder) update(cpu time.Duration, isWaiting bool) {
 	if p.hasLowPriority && !isWaiting && (isPaused || used > 0 || isRunnable(p.pid())) {
 		starved := max(0, elapsed-used)
 		y.starved += starved
-		if y.job != nil {
-			y.job.Add(int64(starved))
-		}
+		y.task.AddWait(starved)
 	}
 
-	// A pause would also delay a request that waits for this worker.
-	if y.limit.isAwaitedByRequest() {
+	// A pause would also delay a request that waits for this process to end.
+	if y.limit.waitingRequests.Load() > 0 {
 		y.resume()
 		return
 	}
@@ -88,6 +82,15 @@ func (y *yielder) update(cpu time.Duration, isWaiting bool) {
 		setPaused(p.cmd.Process, true)
 	case !mustYield || !now.Before(y.resumeAt):
 		y.resume()
+	}
+}
+
+// end lets the process run, and records what it has waited.
+func (y *yielder) end() {
+	y.resume()
+	if y.starved > 0 && y.task != nil {
+		waits.Background.Count(y.starved)
+		waits.Background.Trace(y.task, y.starved)
 	}
 }
 

@@ -208,7 +208,7 @@ func (p *process) watch(ctx context.Context, c Config, limit *workerLimit, more 
 	defer tick.Stop()
 
 	yielding := newYielder(ctx, p, limit, start.cpu)
-	defer yielding.resume()
+	defer yielding.end()
 
 	for {
 		v := verdictNone

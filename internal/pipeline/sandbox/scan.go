@@ -118,8 +118,8 @@ func (s *scan) readOutOfTurn(job context.Context, p parse.Picture) ([]parse.Reco
 		return nil, errSuspended
 	}
 
-	ctx, cancel := context.WithTimeout(job, spareCallTime)
-	defer cancel()
+	ctx, stop := withTimeLimit(job, spareCallTime)
+	defer stop()
 
 	pages, err := s.read(ctx, p)
 	if ctx.Err() != nil {
@@ -136,12 +136,10 @@ func (s *scan) read(ctx context.Context, p parse.Picture) ([]parse.Recognized, e
 	}
 
 	if !s.isService {
-		select {
-		case s.programs <- struct{}{}:
-			defer func() { <-s.programs }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := s.awaitProgram(ctx); err != nil {
+			return nil, err
 		}
+		defer func() { <-s.programs }()
 	}
 
 	// An engine that is interrupted may return the first of several readings, which must not be kept.
@@ -150,6 +148,25 @@ func (s *scan) read(ctx context.Context, p parse.Picture) ([]parse.Recognized, e
 		s.done.add(key, pages)
 	}
 	return pages, err
+}
+
+// awaitProgram takes a token for a call of a local engine.
+func (s *scan) awaitProgram(ctx context.Context) error {
+	select {
+	case s.programs <- struct{}{}:
+		return nil
+	default:
+	}
+
+	if s.claim != nil {
+		defer s.claim.beginWait(ctx, s.claim.isRequest())()
+	}
+	select {
+	case s.programs <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // callEngine enforces the job's time limit. Waits and replays do not count, so that neighbors cost a scan no pages.
