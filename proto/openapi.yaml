@@ -85,8 +85,8 @@ tags:
       node within one second.
   - name: AccessRuleService
     description: |-
-      Manages document-level permissions: the named access rules of a knowledge base. Documents get a
-      rule from DocumentSpec.access or UpdateDocument.
+      Manages document-level permissions: the named access rules of a knowledge base, and the rules of
+      its folders. Documents get their own rule from DocumentSpec.access or UpdateDocument.
   - name: MemberService
     description: |-
       Manages the members of the caller's tenant: people who sign in with their email address. A
@@ -5190,6 +5190,74 @@ paths:
             application/json:
               schema:
                 type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/ListFolders:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: listFolders
+      summary: Lists the subfolders of a folder, ordered by path
+      description: |-
+        Lists the subfolders of a folder, ordered by path. A caller who may not see all documents gets
+        only the folders and counts of those that it sees, and no rules.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListFoldersRequest"
+            example:
+              knowledgeBase: handbook
+              recursive: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListFoldersResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/SetFolderAccess:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: setFolderAccess
+      summary: Sets, edits or removes the rule of a folder, or of the whole knowledge base
+      description: |-
+        Sets, edits or removes the rule of a folder, or of the whole knowledge base. Readers of its
+        present and future documents must pass it, as well as each document's own rule. It applies when
+        the call returns.
+
+        Errors: INVALID_ARGUMENT if it would cover a document created from a file of
+        the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetFolderAccessRequest"
+            example:
+              knowledgeBase: handbook
+              folder: hr
+              access:
+                allow:
+                  - principals:
+                      - group:hr
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetFolderAccessResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.AccessRuleService/ExplainAccess:
@@ -11459,8 +11527,18 @@ components:
         access:
           $ref: "#/components/schemas/AccessRule"
           description: |-
-            The document's access rule; responses carry only its id. Unset if everyone who may view the
-            knowledge base sees the document.
+            The document's access rule; responses carry only its id. Without one and without
+            restrictedBy, everyone who may view the knowledge base sees the document.
+        folder:
+          description: |-
+            The path of the document's folder, which follows from its origin: /home/ann/hr for a file on a
+            disk, hr for an upload, connector://drive/hr or https://example.com/hr. Empty at the top level.
+          type: string
+        restrictedBy:
+          description: The paths of the folders whose rules a reader must pass too. "/" is the whole knowledge base.
+          type: array
+          items:
+            type: string
         documentTime:
           description: |-
             The document's own date, used for ranking by recency. It is the first of: the date that was
@@ -12470,7 +12548,7 @@ components:
           type: string
         rule:
           $ref: "#/components/schemas/AccessRule"
-          description: The document's rule. Unset if it has none.
+          description: The document's rule, combined with those of its folders. Unset if there is none.
         allowedBy:
           description: "For each allow list of the rule, in order: the entries that the user matches."
           type: array
@@ -12486,6 +12564,14 @@ components:
           type: array
           items:
             type: string
+        folder:
+          description: The path of the document's folder.
+          type: string
+        folderRules:
+          description: The rules of folders that cover the document.
+          type: array
+          items:
+            $ref: "#/components/schemas/FolderRule"
     ExplainSearchResponse:
       description: The query plan of a search. All fields except hitCount are the same as in SearchResponse.
       type: object
@@ -13099,6 +13185,54 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    Folder:
+      description: A folder of documents. It exists while it has a document or a rule.
+      type: object
+      properties:
+        path:
+          description: The path, as in Document.folder. "/" is the whole knowledge base.
+          type: string
+        parent:
+          description: The path of the folder that contains it. Empty for "/".
+          type: string
+        documentCount:
+          description: Number of documents in the folder and all its subfolders.
+          type: string
+          format: int64
+        directDocumentCount:
+          description: Number of those that are not in a subfolder.
+          type: string
+          format: int64
+        ownRuleCount:
+          description: How many of documentCount also have a rule of their own.
+          type: string
+          format: int64
+        restricted:
+          description: Whether the folder has or inherits a rule.
+          type: boolean
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: The folder's own rule, with its lists. Unset if it has none.
+        inherited:
+          description: The rules of other folders that its readers must pass too.
+          type: array
+          items:
+            $ref: "#/components/schemas/FolderRule"
+        originPrefix:
+          description: |-
+            To add a file to the folder, append its percent-encoded name to this, and use the result as its
+            origin. Empty for the folders of connectors.
+          type: string
+    FolderRule:
+      description: The access rule of a folder.
+      type: object
+      properties:
+        folder:
+          description: The path of the folder.
+          type: string
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: The rule with its lists, also if it is a named one.
     ForecastMethod:
       description: |-
         The method used to forecast load.
@@ -15705,6 +15839,13 @@ components:
         withWarnings:
           description: Returns only documents that have warnings, such as about pages that were not read.
           type: boolean
+        folder:
+          description: Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
+          type: string
+          maxLength: 4096
+        withoutSubfolders:
+          description: "With folder: leaves out the documents in subfolders."
+          type: boolean
         filter:
           description: |-
             Returns only documents that match this filter, as in SearchRequest. It cannot use page.
@@ -15990,6 +16131,47 @@ components:
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
+    ListFoldersRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        folder:
+          description: "The path of the folder, which need not exist. Default: \"/\"."
+          type: string
+          maxLength: 4096
+        recursive:
+          description: Lists the subfolders at every depth.
+          type: boolean
+        pageSize:
+          description: "Maximum number of results per page. Default: 50. A page with long rules holds fewer."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        pageToken:
+          description: The nextPageToken of the previous page.
+          type: string
+          maxLength: 32768
+    ListFoldersResponse:
+      type: object
+      properties:
+        folders:
+          type: array
+          items:
+            $ref: "#/components/schemas/Folder"
+        nextPageToken:
+          description: Token for the next page. Empty on the last page.
+          type: string
+        folder:
+          $ref: "#/components/schemas/Folder"
+          description: The requested folder itself.
     ListFrequentQueriesRequest:
       type: object
       required:
@@ -19600,6 +19782,47 @@ components:
       properties:
         rule:
           $ref: "#/components/schemas/AccessRule"
+    SetFolderAccessRequest:
+      description: Exactly one of `access`, `accessEdit` and `remove` is set.
+      type: object
+      required:
+        - knowledgeBase
+        - folder
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        folder:
+          description: |-
+            The path of the folder, which may still be empty, or "/" for the whole knowledge base. The rule
+            of connector://{id} is the connector's own.
+          type: string
+          minLength: 1
+          maxLength: 4096
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: The new rule.
+        accessEdit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: Changes the rule instead of replacing it.
+        remove:
+          description: |-
+            Removes the rule.
+
+            Constraint const: true.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    SetFolderAccessResponse:
+      type: object
+      properties:
+        folder:
+          $ref: "#/components/schemas/Folder"
     SetGroupRequest:
       type: object
       required:

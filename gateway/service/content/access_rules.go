@@ -62,6 +62,29 @@ func (s accessRules) DeleteAccessRule(ctx context.Context, req *v1.DeleteAccessR
 	return &emptypb.Empty{}, err
 }
 
+// ListFolders implements the service.
+func (s accessRules) ListFolders(ctx context.Context, req *v1.ListFoldersRequest) (*v1.ListFoldersResponse, error) {
+	folders, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetFolders,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFolders{ListFolders: req}})
+	return folders, service.ExplainUnknownOperation(err)
+}
+
+// SetFolderAccess implements the service.
+func (s accessRules) SetFolderAccess(
+	ctx context.Context,
+	req *v1.SetFolderAccessRequest,
+) (*v1.SetFolderAccessResponse, error) {
+	folder, err := service.Forward(
+		ctx,
+		s.Backend,
+		req,
+		rpc.TakeRequestID(&req.RequestId),
+		(*nodev1.KnowledgeBaseReply).GetFolder,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetFolderAccess{SetFolderAccess: req}},
+	)
+	return &v1.SetFolderAccessResponse{Folder: folder}, service.ExplainUnknownOperation(err)
+}
+
 // ExplainAccess implements the service.
 func (s accessRules) ExplainAccess(
 	ctx context.Context,

@@ -724,14 +724,18 @@ type ExplainAccessResponse struct {
 	Visible bool `protobuf:"varint,1,opt,name=visible,proto3" json:"visible,omitempty"`
 	// The decision as a sentence.
 	Explanation string `protobuf:"bytes,2,opt,name=explanation,proto3" json:"explanation,omitempty"`
-	// The document's rule. Unset if it has none.
+	// The document's rule, combined with those of its folders. Unset if there is none.
 	Rule *AccessRule `protobuf:"bytes,3,opt,name=rule,proto3" json:"rule,omitempty"`
 	// For each allow list of the rule, in order: the entries that the user matches.
 	AllowedBy []*AllowList `protobuf:"bytes,4,rep,name=allowed_by,json=allowedBy,proto3" json:"allowed_by,omitempty"`
 	// The entries of the deny list that the user matches.
 	DeniedBy []string `protobuf:"bytes,5,rep,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
 	// All principals of the user, including nested groups from the directory.
-	Principals    []string `protobuf:"bytes,6,rep,name=principals,proto3" json:"principals,omitempty"`
+	Principals []string `protobuf:"bytes,6,rep,name=principals,proto3" json:"principals,omitempty"`
+	// The path of the document's folder.
+	Folder string `protobuf:"bytes,7,opt,name=folder,proto3" json:"folder,omitempty"`
+	// The rules of folders that cover the document.
+	FolderRules   []*FolderRule `protobuf:"bytes,8,rep,name=folder_rules,json=folderRules,proto3" json:"folder_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -808,6 +812,510 @@ func (x *ExplainAccessResponse) GetPrincipals() []string {
 	return nil
 }
 
+func (x *ExplainAccessResponse) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ExplainAccessResponse) GetFolderRules() []*FolderRule {
+	if x != nil {
+		return x.FolderRules
+	}
+	return nil
+}
+
+// A folder of documents. It exists while it has a document or a rule.
+type Folder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path, as in Document.folder. "/" is the whole knowledge base.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The path of the folder that contains it. Empty for "/".
+	Parent string `protobuf:"bytes,2,opt,name=parent,proto3" json:"parent,omitempty"`
+	// Number of documents in the folder and all its subfolders.
+	DocumentCount int64 `protobuf:"varint,3,opt,name=document_count,json=documentCount,proto3" json:"document_count,omitempty"`
+	// Number of those that are not in a subfolder.
+	DirectDocumentCount int64 `protobuf:"varint,4,opt,name=direct_document_count,json=directDocumentCount,proto3" json:"direct_document_count,omitempty"`
+	// How many of document_count also have a rule of their own.
+	OwnRuleCount int64 `protobuf:"varint,5,opt,name=own_rule_count,json=ownRuleCount,proto3" json:"own_rule_count,omitempty"`
+	// Whether the folder has or inherits a rule.
+	Restricted bool `protobuf:"varint,6,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	// The folder's own rule, with its lists. Unset if it has none.
+	Access *AccessRule `protobuf:"bytes,7,opt,name=access,proto3" json:"access,omitempty"`
+	// The rules of other folders that its readers must pass too.
+	Inherited []*FolderRule `protobuf:"bytes,8,rep,name=inherited,proto3" json:"inherited,omitempty"`
+	// To add a file to the folder, append its percent-encoded name to this, and use the result as its
+	// origin. Empty for the folders of connectors.
+	OriginPrefix  string `protobuf:"bytes,9,opt,name=origin_prefix,json=originPrefix,proto3" json:"origin_prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Folder) Reset() {
+	*x = Folder{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Folder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Folder) ProtoMessage() {}
+
+func (x *Folder) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Folder.ProtoReflect.Descriptor instead.
+func (*Folder) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Folder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Folder) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *Folder) GetDocumentCount() int64 {
+	if x != nil {
+		return x.DocumentCount
+	}
+	return 0
+}
+
+func (x *Folder) GetDirectDocumentCount() int64 {
+	if x != nil {
+		return x.DirectDocumentCount
+	}
+	return 0
+}
+
+func (x *Folder) GetOwnRuleCount() int64 {
+	if x != nil {
+		return x.OwnRuleCount
+	}
+	return 0
+}
+
+func (x *Folder) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+func (x *Folder) GetAccess() *AccessRule {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *Folder) GetInherited() []*FolderRule {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *Folder) GetOriginPrefix() string {
+	if x != nil {
+		return x.OriginPrefix
+	}
+	return ""
+}
+
+// The access rule of a folder.
+type FolderRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path of the folder.
+	Folder string `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	// The rule with its lists, also if it is a named one.
+	Access        *AccessRule `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderRule) Reset() {
+	*x = FolderRule{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderRule) ProtoMessage() {}
+
+func (x *FolderRule) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderRule.ProtoReflect.Descriptor instead.
+func (*FolderRule) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FolderRule) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *FolderRule) GetAccess() *AccessRule {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+type ListFoldersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// The path of the folder, which need not exist. Default: "/".
+	Folder string `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	// Lists the subfolders at every depth.
+	Recursive bool `protobuf:"varint,3,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	// Maximum number of results per page. Default: 50. A page with long rules holds fewer.
+	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
+	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFoldersRequest) Reset() {
+	*x = ListFoldersRequest{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFoldersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFoldersRequest) ProtoMessage() {}
+
+func (x *ListFoldersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFoldersRequest.ProtoReflect.Descriptor instead.
+func (*ListFoldersRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ListFoldersRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *ListFoldersRequest) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ListFoldersRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+func (x *ListFoldersRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListFoldersRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type ListFoldersResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Folders []*Folder              `protobuf:"bytes,1,rep,name=folders,proto3" json:"folders,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The requested folder itself.
+	Folder        *Folder `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFoldersResponse) Reset() {
+	*x = ListFoldersResponse{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFoldersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFoldersResponse) ProtoMessage() {}
+
+func (x *ListFoldersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFoldersResponse.ProtoReflect.Descriptor instead.
+func (*ListFoldersResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ListFoldersResponse) GetFolders() []*Folder {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
+func (x *ListFoldersResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListFoldersResponse) GetFolder() *Folder {
+	if x != nil {
+		return x.Folder
+	}
+	return nil
+}
+
+type SetFolderAccessRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// The path of the folder, which may still be empty, or "/" for the whole knowledge base. The rule
+	// of connector://{id} is the connector's own.
+	Folder string `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	// Types that are valid to be assigned to Change:
+	//
+	//	*SetFolderAccessRequest_Access
+	//	*SetFolderAccessRequest_AccessEdit
+	//	*SetFolderAccessRequest_Remove
+	Change isSetFolderAccessRequest_Change `protobuf_oneof:"change"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetFolderAccessRequest) Reset() {
+	*x = SetFolderAccessRequest{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetFolderAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetFolderAccessRequest) ProtoMessage() {}
+
+func (x *SetFolderAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetFolderAccessRequest.ProtoReflect.Descriptor instead.
+func (*SetFolderAccessRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SetFolderAccessRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *SetFolderAccessRequest) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *SetFolderAccessRequest) GetChange() isSetFolderAccessRequest_Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *SetFolderAccessRequest) GetAccess() *AccessRule {
+	if x != nil {
+		if x, ok := x.Change.(*SetFolderAccessRequest_Access); ok {
+			return x.Access
+		}
+	}
+	return nil
+}
+
+func (x *SetFolderAccessRequest) GetAccessEdit() *AccessRuleEdit {
+	if x != nil {
+		if x, ok := x.Change.(*SetFolderAccessRequest_AccessEdit); ok {
+			return x.AccessEdit
+		}
+	}
+	return nil
+}
+
+func (x *SetFolderAccessRequest) GetRemove() bool {
+	if x != nil {
+		if x, ok := x.Change.(*SetFolderAccessRequest_Remove); ok {
+			return x.Remove
+		}
+	}
+	return false
+}
+
+func (x *SetFolderAccessRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type isSetFolderAccessRequest_Change interface {
+	isSetFolderAccessRequest_Change()
+}
+
+type SetFolderAccessRequest_Access struct {
+	// The new rule.
+	Access *AccessRule `protobuf:"bytes,3,opt,name=access,proto3,oneof"`
+}
+
+type SetFolderAccessRequest_AccessEdit struct {
+	// Changes the rule instead of replacing it.
+	AccessEdit *AccessRuleEdit `protobuf:"bytes,4,opt,name=access_edit,json=accessEdit,proto3,oneof"`
+}
+
+type SetFolderAccessRequest_Remove struct {
+	// Removes the rule.
+	Remove bool `protobuf:"varint,5,opt,name=remove,proto3,oneof"`
+}
+
+func (*SetFolderAccessRequest_Access) isSetFolderAccessRequest_Change() {}
+
+func (*SetFolderAccessRequest_AccessEdit) isSetFolderAccessRequest_Change() {}
+
+func (*SetFolderAccessRequest_Remove) isSetFolderAccessRequest_Change() {}
+
+type SetFolderAccessResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Folder        *Folder                `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetFolderAccessResponse) Reset() {
+	*x = SetFolderAccessResponse{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetFolderAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetFolderAccessResponse) ProtoMessage() {}
+
+func (x *SetFolderAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetFolderAccessResponse.ProtoReflect.Descriptor instead.
+func (*SetFolderAccessResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SetFolderAccessResponse) GetFolder() *Folder {
+	if x != nil {
+		return x.Folder
+	}
+	return nil
+}
+
 var File_granary_v1_access_rule_proto protoreflect.FileDescriptor
 
 const file_granary_v1_access_rule_proto_rawDesc = "" +
@@ -865,7 +1373,7 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x14ExplainAccessRequest\x12&\n" +
 	"\bdocument\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\bdocument\x124\n" +
-	"\aas_user\x18\x02 \x01(\v2\x13.granary.v1.EndUserB\x06\xbaH\x03\xc8\x01\x01R\x06asUser\"\xf2\x01\n" +
+	"\aas_user\x18\x02 \x01(\v2\x13.granary.v1.EndUserB\x06\xbaH\x03\xc8\x01\x01R\x06asUser\"\xc5\x02\n" +
 	"\x15ExplainAccessResponse\x12\x18\n" +
 	"\avisible\x18\x01 \x01(\bR\avisible\x12 \n" +
 	"\vexplanation\x18\x02 \x01(\tR\vexplanation\x12*\n" +
@@ -875,12 +1383,57 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\tdenied_by\x18\x05 \x03(\tR\bdeniedBy\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x06 \x03(\tR\n" +
-	"principals2\x83\x04\n" +
+	"principals\x12\x16\n" +
+	"\x06folder\x18\a \x01(\tR\x06folder\x129\n" +
+	"\ffolder_rules\x18\b \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\xe0\x02\n" +
+	"\x06Folder\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06parent\x18\x02 \x01(\tR\x06parent\x12%\n" +
+	"\x0edocument_count\x18\x03 \x01(\x03R\rdocumentCount\x122\n" +
+	"\x15direct_document_count\x18\x04 \x01(\x03R\x13directDocumentCount\x12$\n" +
+	"\x0eown_rule_count\x18\x05 \x01(\x03R\fownRuleCount\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x06 \x01(\bR\n" +
+	"restricted\x12.\n" +
+	"\x06access\x18\a \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x124\n" +
+	"\tinherited\x18\b \x03(\v2\x16.granary.v1.FolderRuleR\tinherited\x12#\n" +
+	"\rorigin_prefix\x18\t \x01(\tR\foriginPrefix\"T\n" +
+	"\n" +
+	"FolderRule\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12.\n" +
+	"\x06access\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\"\x8c\x02\n" +
+	"\x12ListFoldersRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
+	"\x06folder\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12\x1c\n" +
+	"\trecursive\x18\x03 \x01(\bR\trecursive\x12'\n" +
+	"\tpage_size\x18\x04 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12(\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tB\t\xbaH\x06r\x04\x18\x80\x80\x02R\tpageToken\"\x97\x01\n" +
+	"\x13ListFoldersResponse\x12,\n" +
+	"\afolders\x18\x01 \x03(\v2\x12.granary.v1.FolderR\afolders\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +
+	"\x06folder\x18\x03 \x01(\v2\x12.granary.v1.FolderR\x06folder\"\xef\x02\n" +
+	"\x16SetFolderAccessRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\"\n" +
+	"\x06folder\x18\x02 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80 R\x06folder\x120\n" +
+	"\x06access\x18\x03 \x01(\v2\x16.granary.v1.AccessRuleH\x00R\x06access\x12=\n" +
+	"\vaccess_edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditH\x00R\n" +
+	"accessEdit\x12!\n" +
+	"\x06remove\x18\x05 \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x06remove\x12'\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestIdB\x0f\n" +
+	"\x06change\x12\x05\xbaH\x02\b\x01\"E\n" +
+	"\x17SetFolderAccessResponse\x12*\n" +
+	"\x06folder\x18\x01 \x01(\v2\x12.granary.v1.FolderR\x06folder2\xc9\x05\n" +
 	"\x11AccessRuleService\x12a\n" +
 	"\rSetAccessRule\x12 .granary.v1.SetAccessRuleRequest\x1a!.granary.v1.SetAccessRuleResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12a\n" +
 	"\rGetAccessRule\x12 .granary.v1.GetAccessRuleRequest\x1a!.granary.v1.GetAccessRuleResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01\x12g\n" +
 	"\x0fListAccessRules\x12\".granary.v1.ListAccessRulesRequest\x1a#.granary.v1.ListAccessRulesResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01\x12\\\n" +
-	"\x10DeleteAccessRule\x12#.granary.v1.DeleteAccessRuleRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12a\n" +
+	"\x10DeleteAccessRule\x12#.granary.v1.DeleteAccessRuleRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12[\n" +
+	"\vListFolders\x12\x1e.granary.v1.ListFoldersRequest\x1a\x1f.granary.v1.ListFoldersResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12g\n" +
+	"\x0fSetFolderAccess\x12\".granary.v1.SetFolderAccessRequest\x1a#.granary.v1.SetFolderAccessResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12a\n" +
 	"\rExplainAccess\x12 .granary.v1.ExplainAccessRequest\x1a!.granary.v1.ExplainAccessResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -895,7 +1448,7 @@ func file_granary_v1_access_rule_proto_rawDescGZIP() []byte {
 	return file_granary_v1_access_rule_proto_rawDescData
 }
 
-var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_granary_v1_access_rule_proto_goTypes = []any{
 	(*AccessRule)(nil),              // 0: granary.v1.AccessRule
 	(*AllowList)(nil),               // 1: granary.v1.AllowList
@@ -910,7 +1463,13 @@ var file_granary_v1_access_rule_proto_goTypes = []any{
 	(*DeleteAccessRuleRequest)(nil), // 10: granary.v1.DeleteAccessRuleRequest
 	(*ExplainAccessRequest)(nil),    // 11: granary.v1.ExplainAccessRequest
 	(*ExplainAccessResponse)(nil),   // 12: granary.v1.ExplainAccessResponse
-	(*emptypb.Empty)(nil),           // 13: google.protobuf.Empty
+	(*Folder)(nil),                  // 13: granary.v1.Folder
+	(*FolderRule)(nil),              // 14: granary.v1.FolderRule
+	(*ListFoldersRequest)(nil),      // 15: granary.v1.ListFoldersRequest
+	(*ListFoldersResponse)(nil),     // 16: granary.v1.ListFoldersResponse
+	(*SetFolderAccessRequest)(nil),  // 17: granary.v1.SetFolderAccessRequest
+	(*SetFolderAccessResponse)(nil), // 18: granary.v1.SetFolderAccessResponse
+	(*emptypb.Empty)(nil),           // 19: google.protobuf.Empty
 }
 var file_granary_v1_access_rule_proto_depIdxs = []int32{
 	1,  // 0: granary.v1.AccessRule.allow:type_name -> granary.v1.AllowList
@@ -922,21 +1481,34 @@ var file_granary_v1_access_rule_proto_depIdxs = []int32{
 	3,  // 6: granary.v1.ExplainAccessRequest.as_user:type_name -> granary.v1.EndUser
 	0,  // 7: granary.v1.ExplainAccessResponse.rule:type_name -> granary.v1.AccessRule
 	1,  // 8: granary.v1.ExplainAccessResponse.allowed_by:type_name -> granary.v1.AllowList
-	4,  // 9: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
-	6,  // 10: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
-	8,  // 11: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
-	10, // 12: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
-	11, // 13: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
-	5,  // 14: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
-	7,  // 15: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
-	9,  // 16: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
-	13, // 17: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
-	12, // 18: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
-	14, // [14:19] is the sub-list for method output_type
-	9,  // [9:14] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	14, // 9: granary.v1.ExplainAccessResponse.folder_rules:type_name -> granary.v1.FolderRule
+	0,  // 10: granary.v1.Folder.access:type_name -> granary.v1.AccessRule
+	14, // 11: granary.v1.Folder.inherited:type_name -> granary.v1.FolderRule
+	0,  // 12: granary.v1.FolderRule.access:type_name -> granary.v1.AccessRule
+	13, // 13: granary.v1.ListFoldersResponse.folders:type_name -> granary.v1.Folder
+	13, // 14: granary.v1.ListFoldersResponse.folder:type_name -> granary.v1.Folder
+	0,  // 15: granary.v1.SetFolderAccessRequest.access:type_name -> granary.v1.AccessRule
+	2,  // 16: granary.v1.SetFolderAccessRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	13, // 17: granary.v1.SetFolderAccessResponse.folder:type_name -> granary.v1.Folder
+	4,  // 18: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
+	6,  // 19: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
+	8,  // 20: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
+	10, // 21: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
+	15, // 22: granary.v1.AccessRuleService.ListFolders:input_type -> granary.v1.ListFoldersRequest
+	17, // 23: granary.v1.AccessRuleService.SetFolderAccess:input_type -> granary.v1.SetFolderAccessRequest
+	11, // 24: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
+	5,  // 25: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
+	7,  // 26: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
+	9,  // 27: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
+	19, // 28: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
+	16, // 29: granary.v1.AccessRuleService.ListFolders:output_type -> granary.v1.ListFoldersResponse
+	18, // 30: granary.v1.AccessRuleService.SetFolderAccess:output_type -> granary.v1.SetFolderAccessResponse
+	12, // 31: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
+	25, // [25:32] is the sub-list for method output_type
+	18, // [18:25] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_access_rule_proto_init() }
@@ -945,13 +1517,18 @@ func file_granary_v1_access_rule_proto_init() {
 		return
 	}
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_access_rule_proto_msgTypes[17].OneofWrappers = []any{
+		(*SetFolderAccessRequest_Access)(nil),
+		(*SetFolderAccessRequest_AccessEdit)(nil),
+		(*SetFolderAccessRequest_Remove)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_access_rule_proto_rawDesc), len(file_granary_v1_access_rule_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -705,9 +705,14 @@ type Document struct {
 	// In GetDocument only: the fields of the searchable version of a record, as in Hit.
 	Record     *structpb.Struct `protobuf:"bytes,38,opt,name=record,proto3" json:"record,omitempty"`
 	RecordJson string           `protobuf:"bytes,39,opt,name=record_json,json=recordJson,proto3" json:"record_json,omitempty"`
-	// The document's access rule; responses carry only its id. Unset if everyone who may view the
-	// knowledge base sees the document.
+	// The document's access rule; responses carry only its id. Without one and without
+	// restricted_by, everyone who may view the knowledge base sees the document.
 	Access *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
+	// The path of the document's folder, which follows from its origin: /home/ann/hr for a file on a
+	// disk, hr for an upload, connector://drive/hr or https://example.com/hr. Empty at the top level.
+	Folder string `protobuf:"bytes,51,opt,name=folder,proto3" json:"folder,omitempty"`
+	// The paths of the folders whose rules a reader must pass too. "/" is the whole knowledge base.
+	RestrictedBy []string `protobuf:"bytes,52,rep,name=restricted_by,json=restrictedBy,proto3" json:"restricted_by,omitempty"`
 	// The document's own date, used for ranking by recency. It is the first of: the date that was
 	// set, a date in the display name, the file's properties, a date in the title, and a URL's
 	// Last-Modified header. Unset if there is none.
@@ -1008,6 +1013,20 @@ func (x *Document) GetRecordJson() string {
 func (x *Document) GetAccess() *AccessRule {
 	if x != nil {
 		return x.Access
+	}
+	return nil
+}
+
+func (x *Document) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *Document) GetRestrictedBy() []string {
+	if x != nil {
+		return x.RestrictedBy
 	}
 	return nil
 }
@@ -3299,6 +3318,10 @@ type ListDocumentsRequest struct {
 	Count bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	// Returns only documents that have warnings, such as about pages that were not read.
 	WithWarnings bool `protobuf:"varint,15,opt,name=with_warnings,json=withWarnings,proto3" json:"with_warnings,omitempty"`
+	// Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
+	Folder string `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
+	// With folder: leaves out the documents in subfolders.
+	WithoutSubfolders bool `protobuf:"varint,17,opt,name=without_subfolders,json=withoutSubfolders,proto3" json:"without_subfolders,omitempty"`
 	// Returns only documents that match this filter, as in SearchRequest. It cannot use page.
 	Filter string `protobuf:"bytes,120,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
@@ -3440,6 +3463,20 @@ func (x *ListDocumentsRequest) GetCount() bool {
 func (x *ListDocumentsRequest) GetWithWarnings() bool {
 	if x != nil {
 		return x.WithWarnings
+	}
+	return false
+}
+
+func (x *ListDocumentsRequest) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequest) GetWithoutSubfolders() bool {
+	if x != nil {
+		return x.WithoutSubfolders
 	}
 	return false
 }
@@ -4993,7 +5030,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12\x1c\n" +
 	"\tretryable\x18\x04 \x01(\bR\tretryable\x129\n" +
 	"\n" +
-	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\xe0\r\n" +
+	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\x9d\x0e\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -5043,7 +5080,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06record\x18& \x01(\v2\x17.google.protobuf.StructR\x06record\x12\x1f\n" +
 	"\vrecord_json\x18' \x01(\tR\n" +
 	"recordJson\x12.\n" +
-	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12?\n" +
+	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12\x16\n" +
+	"\x06folder\x183 \x01(\tR\x06folder\x12#\n" +
+	"\rrestricted_by\x184 \x03(\tR\frestrictedBy\x12?\n" +
 	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5261,7 +5300,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x82\x06\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xd3\x06\n" +
 	"\x14ListDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -5281,6 +5320,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
 	"\x05count\x18\x0e \x01(\bR\x05count\x12#\n" +
 	"\rwith_warnings\x18\x0f \x01(\bR\fwithWarnings\x12 \n" +
+	"\x06folder\x18\x10 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12-\n" +
+	"\x12without_subfolders\x18\x11 \x01(\bR\x11withoutSubfolders\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
 	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\xbc\x03\n" +
 	"\x15ListDocumentsResponse\x122\n" +

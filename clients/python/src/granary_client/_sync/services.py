@@ -195,8 +195,8 @@ class IdentityProviderService:
 
 
 class AccessRuleService:
-    """Manages document-level permissions: the named access rules of a knowledge base. Documents get a
-    rule from DocumentSpec.access or UpdateDocument.
+    """Manages document-level permissions: the named access rules of a knowledge base, and the rules of
+    its folders. Documents get their own rule from DocumentSpec.access or UpdateDocument.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -221,6 +221,20 @@ class AccessRuleService:
         FAILED_PRECONDITION (ACCESS_RULE_IN_USE).
         """
         self._connection.call("granary.v1.AccessRuleService/DeleteAccessRule", request, Message, timeout)
+
+    def list_folders(self, request: v1.ListFoldersRequest, *, timeout: float | None = None) -> v1.ListFoldersResponse:
+        """Lists the subfolders of a folder, ordered by path. A caller who may not see all documents gets
+        only the folders and counts of those that it sees, and no rules.
+        """
+        return self._connection.call("granary.v1.AccessRuleService/ListFolders", request, v1.ListFoldersResponse, timeout)
+
+    def set_folder_access(self, request: v1.SetFolderAccessRequest, *, timeout: float | None = None) -> v1.SetFolderAccessResponse:
+        """Sets, edits or removes the rule of a folder, or of the whole knowledge base. Readers of its
+        present and future documents must pass it, as well as each document's own rule. It applies when
+        the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
+        the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.AccessRuleService/SetFolderAccess", request, v1.SetFolderAccessResponse, timeout)
 
     def explain_access(self, request: v1.ExplainAccessRequest, *, timeout: float | None = None) -> v1.ExplainAccessResponse:
         """Explains why a document's rule shows it to a user or hides it. The user also needs a role in

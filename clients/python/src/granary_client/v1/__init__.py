@@ -6,7 +6,7 @@ from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateAp
 from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
 from .config import SearchMode, Fusion, ConfigLayer, VisionPages, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
 from .replica import ReplicaState, Replica, ReplicaSet
-from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
+from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse, Folder, FolderRule, ListFoldersRequest, ListFoldersResponse, SetFolderAccessRequest, SetFolderAccessResponse
 from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
@@ -133,6 +133,12 @@ __all__ = [
     "DeleteAccessRuleRequest",
     "ExplainAccessRequest",
     "ExplainAccessResponse",
+    "Folder",
+    "FolderRule",
+    "ListFoldersRequest",
+    "ListFoldersResponse",
+    "SetFolderAccessRequest",
+    "SetFolderAccessResponse",
     "AccountEventKind",
     "Account",
     "AccountSession",

@@ -130,7 +130,7 @@ class ExplainAccessResponse(Message):
     visible: bool = False
     # The decision as a sentence.
     explanation: str = ""
-    # The document's rule. Unset if it has none.
+    # The document's rule, combined with those of its folders. Unset if there is none.
     rule: AccessRule | None = None
     # For each allow list of the rule, in order: the entries that the user matches.
     allowed_by: list[AllowList] = []
@@ -138,3 +138,89 @@ class ExplainAccessResponse(Message):
     denied_by: list[str] = []
     # All principals of the user, including nested groups from the directory.
     principals: list[str] = []
+    # The path of the document's folder.
+    folder: str = ""
+    # The rules of folders that cover the document.
+    folder_rules: list[FolderRule] = []
+
+
+class Folder(Message):
+    """A folder of documents. It exists while it has a document or a rule."""
+
+    # The path, as in Document.folder. "/" is the whole knowledge base.
+    path: str = ""
+    # The path of the folder that contains it. Empty for "/".
+    parent: str = ""
+    # Number of documents in the folder and all its subfolders.
+    document_count: int = 0
+    # Number of those that are not in a subfolder.
+    direct_document_count: int = 0
+    # How many of document_count also have a rule of their own.
+    own_rule_count: int = 0
+    # Whether the folder has or inherits a rule.
+    restricted: bool = False
+    # The folder's own rule, with its lists. Unset if it has none.
+    access: AccessRule | None = None
+    # The rules of other folders that its readers must pass too.
+    inherited: list[FolderRule] = []
+    # To add a file to the folder, append its percent-encoded name to this, and use the result as its
+    # origin. Empty for the folders of connectors.
+    origin_prefix: str = ""
+
+
+class FolderRule(Message):
+    """The access rule of a folder."""
+
+    # The path of the folder.
+    folder: str = ""
+    # The rule with its lists, also if it is a named one.
+    access: AccessRule | None = None
+
+
+class ListFoldersRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # The path of the folder, which need not exist. Default: "/".
+    folder: str = ""
+    # Lists the subfolders at every depth.
+    recursive: bool = False
+    # Maximum number of results per page. Default: 50. A page with long rules holds fewer.
+    page_size: int = 0
+    # The next_page_token of the previous page.
+    page_token: str = ""
+
+
+class ListFoldersResponse(Message):
+    """The response of the method with this name."""
+
+    folders: list[Folder] = []
+    # Token for the next page. Empty on the last page.
+    next_page_token: str = ""
+    # The requested folder itself.
+    folder: Folder | None = None
+
+
+class SetFolderAccessRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # The path of the folder, which may still be empty, or "/" for the whole knowledge base. The rule
+    # of connector://{id} is the connector's own.
+    folder: str = ""
+    # The new rule.
+    access: AccessRule | None = None
+    # Changes the rule instead of replacing it.
+    access_edit: AccessRuleEdit | None = None
+    # Removes the rule.
+    remove: bool | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class SetFolderAccessResponse(Message):
+    """The response of the method with this name."""
+
+    folder: Folder | None = None

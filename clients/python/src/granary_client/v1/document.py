@@ -207,9 +207,14 @@ class Document(Identified, Message):
     # In GetDocument only: the fields of the searchable version of a record, as in Hit.
     record: Struct | None = None
     record_json: str = ""
-    # The document's access rule; responses carry only its id. Unset if everyone who may view the
-    # knowledge base sees the document.
+    # The document's access rule; responses carry only its id. Without one and without
+    # restricted_by, everyone who may view the knowledge base sees the document.
     access: AccessRule | None = None
+    # The path of the document's folder, which follows from its origin: /home/ann/hr for a file on a
+    # disk, hr for an upload, connector://drive/hr or https://example.com/hr. Empty at the top level.
+    folder: str = ""
+    # The paths of the folders whose rules a reader must pass too. "/" is the whole knowledge base.
+    restricted_by: list[str] = []
     # The document's own date, used for ranking by recency. It is the first of: the date that was
     # set, a date in the display name, the file's properties, a date in the title, and a URL's
     # Last-Modified header. Unset if there is none.
@@ -632,6 +637,10 @@ class ListDocumentsRequest(Message):
     count: bool = False
     # Returns only documents that have warnings, such as about pages that were not read.
     with_warnings: bool = False
+    # Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
+    folder: str = ""
+    # With folder: leaves out the documents in subfolders.
+    without_subfolders: bool = False
     # Returns only documents that match this filter, as in SearchRequest. It cannot use page.
     filter: str = ""
     # Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,

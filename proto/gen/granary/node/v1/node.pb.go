@@ -914,6 +914,50 @@ func (x *CountAllowed) GetPrincipal() string {
 	return ""
 }
 
+type Principals struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Principals    []string               `protobuf:"bytes,1,rep,name=principals,proto3" json:"principals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Principals) Reset() {
+	*x = Principals{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Principals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Principals) ProtoMessage() {}
+
+func (x *Principals) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Principals.ProtoReflect.Descriptor instead.
+func (*Principals) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Principals) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
 // Precedes the creation of a knowledge base. It ends the grants that somebody else's deleted one has left.
 type ClaimName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -926,7 +970,7 @@ type ClaimName struct {
 
 func (x *ClaimName) Reset() {
 	*x = ClaimName{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +982,7 @@ func (x *ClaimName) String() string {
 func (*ClaimName) ProtoMessage() {}
 
 func (x *ClaimName) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[10]
+	mi := &file_granary_node_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +995,7 @@ func (x *ClaimName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimName.ProtoReflect.Descriptor instead.
 func (*ClaimName) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ClaimName) GetId() string {
@@ -985,7 +1029,7 @@ type CheckVisible struct {
 
 func (x *CheckVisible) Reset() {
 	*x = CheckVisible{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1041,7 @@ func (x *CheckVisible) String() string {
 func (*CheckVisible) ProtoMessage() {}
 
 func (x *CheckVisible) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[11]
+	mi := &file_granary_node_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1054,7 @@ func (x *CheckVisible) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckVisible.ProtoReflect.Descriptor instead.
 func (*CheckVisible) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckVisible) GetDocumentIds() []string {
@@ -1029,7 +1073,7 @@ type Visible struct {
 
 func (x *Visible) Reset() {
 	*x = Visible{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1085,7 @@ func (x *Visible) String() string {
 func (*Visible) ProtoMessage() {}
 
 func (x *Visible) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[12]
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1098,7 @@ func (x *Visible) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Visible.ProtoReflect.Descriptor instead.
 func (*Visible) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Visible) GetDocumentIds() []string {
@@ -1081,7 +1125,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1137,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1150,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Error) GetCode() int32 {
@@ -1161,7 +1205,7 @@ type FieldViolation struct {
 
 func (x *FieldViolation) Reset() {
 	*x = FieldViolation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1217,7 @@ func (x *FieldViolation) String() string {
 func (*FieldViolation) ProtoMessage() {}
 
 func (x *FieldViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1230,7 @@ func (x *FieldViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldViolation.ProtoReflect.Descriptor instead.
 func (*FieldViolation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FieldViolation) GetField() string {
@@ -1227,7 +1271,7 @@ type SourceRef struct {
 
 func (x *SourceRef) Reset() {
 	*x = SourceRef{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1283,7 @@ func (x *SourceRef) String() string {
 func (*SourceRef) ProtoMessage() {}
 
 func (x *SourceRef) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1296,7 @@ func (x *SourceRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceRef.ProtoReflect.Descriptor instead.
 func (*SourceRef) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SourceRef) GetBlob() string {
@@ -1341,7 +1385,7 @@ type AddDocument struct {
 
 func (x *AddDocument) Reset() {
 	*x = AddDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1397,7 @@ func (x *AddDocument) String() string {
 func (*AddDocument) ProtoMessage() {}
 
 func (x *AddDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1410,7 @@ func (x *AddDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocument.ProtoReflect.Descriptor instead.
 func (*AddDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddDocument) GetSpec() *v1.DocumentSpec {
@@ -1422,7 +1466,7 @@ type AddDocuments struct {
 
 func (x *AddDocuments) Reset() {
 	*x = AddDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1478,7 @@ func (x *AddDocuments) String() string {
 func (*AddDocuments) ProtoMessage() {}
 
 func (x *AddDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1491,7 @@ func (x *AddDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocuments.ProtoReflect.Descriptor instead.
 func (*AddDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AddDocuments) GetDocuments() []*AddDocument {
@@ -1478,7 +1522,7 @@ type UpsertDocuments struct {
 
 func (x *UpsertDocuments) Reset() {
 	*x = UpsertDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1534,7 @@ func (x *UpsertDocuments) String() string {
 func (*UpsertDocuments) ProtoMessage() {}
 
 func (x *UpsertDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1547,7 @@ func (x *UpsertDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsertDocuments.ProtoReflect.Descriptor instead.
 func (*UpsertDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpsertDocuments) GetDocuments() []*AddDocument {
@@ -1541,7 +1585,7 @@ type RecordResults struct {
 
 func (x *RecordResults) Reset() {
 	*x = RecordResults{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1597,7 @@ func (x *RecordResults) String() string {
 func (*RecordResults) ProtoMessage() {}
 
 func (x *RecordResults) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1610,7 @@ func (x *RecordResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordResults.ProtoReflect.Descriptor instead.
 func (*RecordResults) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecordResults) GetResults() []*v1.RecordResult {
@@ -1609,7 +1653,7 @@ type AddEach struct {
 
 func (x *AddEach) Reset() {
 	*x = AddEach{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1665,7 @@ func (x *AddEach) String() string {
 func (*AddEach) ProtoMessage() {}
 
 func (x *AddEach) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1678,7 @@ func (x *AddEach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEach.ProtoReflect.Descriptor instead.
 func (*AddEach) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AddEach) GetDocuments() []*AddDocument {
@@ -1661,7 +1705,7 @@ type AddEachResults struct {
 
 func (x *AddEachResults) Reset() {
 	*x = AddEachResults{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1717,7 @@ func (x *AddEachResults) String() string {
 func (*AddEachResults) ProtoMessage() {}
 
 func (x *AddEachResults) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1730,7 @@ func (x *AddEachResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEachResults.ProtoReflect.Descriptor instead.
 func (*AddEachResults) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddEachResults) GetResults() []*AddEachResult {
@@ -1706,7 +1750,7 @@ type AddEachResult struct {
 
 func (x *AddEachResult) Reset() {
 	*x = AddEachResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1762,7 @@ func (x *AddEachResult) String() string {
 func (*AddEachResult) ProtoMessage() {}
 
 func (x *AddEachResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1775,7 @@ func (x *AddEachResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEachResult.ProtoReflect.Descriptor instead.
 func (*AddEachResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddEachResult) GetAdded() *AddDocumentResult {
@@ -1762,7 +1806,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1818,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1831,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DropFile) GetFile() string {
@@ -1826,7 +1870,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1882,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1895,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -1909,7 +1953,7 @@ type SyncItem struct {
 
 func (x *SyncItem) Reset() {
 	*x = SyncItem{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +1965,7 @@ func (x *SyncItem) String() string {
 func (*SyncItem) ProtoMessage() {}
 
 func (x *SyncItem) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +1978,7 @@ func (x *SyncItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncItem.ProtoReflect.Descriptor instead.
 func (*SyncItem) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SyncItem) GetDocument() *AddDocument {
@@ -1997,7 +2041,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2053,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2066,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -2059,7 +2103,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2115,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2128,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -2128,7 +2172,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2184,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2197,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -2223,7 +2267,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2235,7 +2279,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2248,7 +2292,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -2309,7 +2353,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2365,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2378,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -2347,7 +2391,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2403,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2416,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -2398,7 +2442,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2454,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2467,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -2464,13 +2508,15 @@ type ExportPage struct {
 	Last          bool              `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
 	// On the first page: some exported documents have access rules.
 	HasAccessRules bool `protobuf:"varint,50,opt,name=has_access_rules,json=hasAccessRules,proto3" json:"has_access_rules,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// On the first page, for a caller who sees all documents.
+	FolderRules   []*v1.FolderRule `protobuf:"bytes,51,rep,name=folder_rules,json=folderRules,proto3" json:"folder_rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2528,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2541,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -2540,6 +2586,13 @@ func (x *ExportPage) GetHasAccessRules() bool {
 	return false
 }
 
+func (x *ExportPage) GetFolderRules() []*v1.FolderRule {
+	if x != nil {
+		return x.FolderRules
+	}
+	return nil
+}
+
 // A document as an archive has it.
 type ExportDocument struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2554,7 +2607,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2619,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2632,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -2616,14 +2669,15 @@ type BeginImport struct {
 	state  protoimpl.MessageState         `protogen:"open.v1"`
 	Create *v1.CreateKnowledgeBaseRequest `protobuf:"bytes,1,opt,name=create,proto3" json:"create,omitempty"`
 	// SHA-256 in hex of the archive's manifest.
-	Archive       string `protobuf:"bytes,2,opt,name=archive,proto3" json:"archive,omitempty"`
+	Archive       string           `protobuf:"bytes,2,opt,name=archive,proto3" json:"archive,omitempty"`
+	FolderRules   []*v1.FolderRule `protobuf:"bytes,3,rep,name=folder_rules,json=folderRules,proto3" json:"folder_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2689,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2702,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -2665,6 +2719,13 @@ func (x *BeginImport) GetArchive() string {
 	return ""
 }
 
+func (x *BeginImport) GetFolderRules() []*v1.FolderRule {
+	if x != nil {
+		return x.FolderRules
+	}
+	return nil
+}
+
 // The import is done: the knowledge base stays.
 type EndImport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2675,7 +2736,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2687,7 +2748,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2700,7 +2761,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *EndImport) GetUid() string {
@@ -2721,7 +2782,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2794,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2807,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -2773,7 +2834,7 @@ type RecordDeclined struct {
 
 func (x *RecordDeclined) Reset() {
 	*x = RecordDeclined{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +2846,7 @@ func (x *RecordDeclined) String() string {
 func (*RecordDeclined) ProtoMessage() {}
 
 func (x *RecordDeclined) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +2859,7 @@ func (x *RecordDeclined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordDeclined.ProtoReflect.Descriptor instead.
 func (*RecordDeclined) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RecordDeclined) GetQuestion() string {
@@ -2819,7 +2880,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2892,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2905,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -2872,7 +2933,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +2945,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +2958,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -2922,7 +2983,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +2995,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3008,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 type KnowledgeBaseCall struct {
@@ -2995,6 +3056,9 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_CheckVisible
 	//	*KnowledgeBaseCall_CheckReplacedText
 	//	*KnowledgeBaseCall_CountAllowed
+	//	*KnowledgeBaseCall_ListFolders
+	//	*KnowledgeBaseCall_SetFolderAccess
+	//	*KnowledgeBaseCall_FindDenied
 	//	*KnowledgeBaseCall_ReadEvents
 	//	*KnowledgeBaseCall_Wake
 	//	*KnowledgeBaseCall_TenantChanged
@@ -3076,7 +3140,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3152,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3165,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -3429,6 +3493,33 @@ func (x *KnowledgeBaseCall) GetCountAllowed() *CountAllowed {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_CountAllowed); ok {
 			return x.CountAllowed
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListFolders() *v1.ListFoldersRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListFolders); ok {
+			return x.ListFolders
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSetFolderAccess() *v1.SetFolderAccessRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_SetFolderAccess); ok {
+			return x.SetFolderAccess
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetFindDenied() *Principals {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_FindDenied); ok {
+			return x.FindDenied
 		}
 	}
 	return nil
@@ -4234,6 +4325,19 @@ type KnowledgeBaseCall_CountAllowed struct {
 	CountAllowed *CountAllowed `protobuf:"bytes,812,opt,name=count_allowed,json=countAllowed,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_ListFolders struct {
+	ListFolders *v1.ListFoldersRequest `protobuf:"bytes,813,opt,name=list_folders,json=listFolders,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_SetFolderAccess struct {
+	SetFolderAccess *v1.SetFolderAccessRequest `protobuf:"bytes,814,opt,name=set_folder_access,json=setFolderAccess,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_FindDenied struct {
+	// Asks which of the principals a rule denies.
+	FindDenied *Principals `protobuf:"bytes,815,opt,name=find_denied,json=findDenied,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ReadEvents struct {
 	ReadEvents *ReadEvents `protobuf:"bytes,15,opt,name=read_events,json=readEvents,proto3,oneof"`
 }
@@ -4594,6 +4698,12 @@ func (*KnowledgeBaseCall_CheckReplacedText) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_CountAllowed) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_ListFolders) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_SetFolderAccess) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_FindDenied) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_ReadEvents) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Wake) isKnowledgeBaseCall_Operation() {}
@@ -4754,7 +4864,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4766,7 +4876,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4779,7 +4889,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -4810,7 +4920,7 @@ type ListTables struct {
 
 func (x *ListTables) Reset() {
 	*x = ListTables{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4822,7 +4932,7 @@ func (x *ListTables) String() string {
 func (*ListTables) ProtoMessage() {}
 
 func (x *ListTables) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4835,7 +4945,7 @@ func (x *ListTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTables.ProtoReflect.Descriptor instead.
 func (*ListTables) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListTables) GetRequest() *v1.ListTablesRequest {
@@ -4871,7 +4981,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +4993,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5006,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -4937,7 +5047,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5059,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5072,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -5005,7 +5115,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5127,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5140,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -5067,7 +5177,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5079,7 +5189,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5092,7 +5202,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -5134,7 +5244,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5146,7 +5256,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5159,7 +5269,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Use) GetUid() string {
@@ -5276,6 +5386,9 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_AccessExplanation
 	//	*KnowledgeBaseReply_Visible
 	//	*KnowledgeBaseReply_AllowedCount
+	//	*KnowledgeBaseReply_Folders
+	//	*KnowledgeBaseReply_Folder
+	//	*KnowledgeBaseReply_Denied
 	//	*KnowledgeBaseReply_Events
 	//	*KnowledgeBaseReply_Done
 	//	*KnowledgeBaseReply_Deleted
@@ -5335,7 +5448,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5460,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5473,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -5610,6 +5723,33 @@ func (x *KnowledgeBaseReply) GetAllowedCount() int64 {
 		}
 	}
 	return 0
+}
+
+func (x *KnowledgeBaseReply) GetFolders() *v1.ListFoldersResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Folders); ok {
+			return x.Folders
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetFolder() *v1.Folder {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Folder); ok {
+			return x.Folder
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetDenied() *Principals {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Denied); ok {
+			return x.Denied
+		}
+	}
+	return nil
 }
 
 func (x *KnowledgeBaseReply) GetEvents() *ReadEventsResult {
@@ -6134,6 +6274,18 @@ type KnowledgeBaseReply_AllowedCount struct {
 	AllowedCount int64 `protobuf:"varint,812,opt,name=allowed_count,json=allowedCount,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Folders struct {
+	Folders *v1.ListFoldersResponse `protobuf:"bytes,813,opt,name=folders,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Folder struct {
+	Folder *v1.Folder `protobuf:"bytes,814,opt,name=folder,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Denied struct {
+	Denied *Principals `protobuf:"bytes,815,opt,name=denied,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Events struct {
 	Events *ReadEventsResult `protobuf:"bytes,10,opt,name=events,proto3,oneof"`
 }
@@ -6360,6 +6512,12 @@ func (*KnowledgeBaseReply_Visible) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_AllowedCount) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Folders) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Folder) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Denied) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Events) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Done) isKnowledgeBaseReply_Result() {}
@@ -6468,7 +6626,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6480,7 +6638,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6493,7 +6651,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -6549,7 +6707,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6719,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6732,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -6608,7 +6766,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6620,7 +6778,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6633,7 +6791,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -6676,7 +6834,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6846,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6859,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -6735,7 +6893,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6747,7 +6905,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6760,7 +6918,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -6788,7 +6946,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6800,7 +6958,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6813,7 +6971,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -6858,7 +7016,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6870,7 +7028,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6883,7 +7041,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -6988,7 +7146,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7000,7 +7158,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7013,7 +7171,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -7118,7 +7276,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7130,7 +7288,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7143,7 +7301,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -7172,7 +7330,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7342,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7355,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -7231,7 +7389,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7401,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7414,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -7284,7 +7442,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7296,7 +7454,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7309,7 +7467,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -7339,7 +7497,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7509,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7522,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -7400,7 +7558,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7412,7 +7570,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7425,7 +7583,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SignInCandidate) GetSubject() string {
@@ -7495,7 +7653,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7507,7 +7665,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7520,7 +7678,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -7608,7 +7766,7 @@ type CodeProof struct {
 
 func (x *CodeProof) Reset() {
 	*x = CodeProof{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7620,7 +7778,7 @@ func (x *CodeProof) String() string {
 func (*CodeProof) ProtoMessage() {}
 
 func (x *CodeProof) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7633,7 +7791,7 @@ func (x *CodeProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeProof.ProtoReflect.Descriptor instead.
 func (*CodeProof) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CodeProof) GetSecondFactor() string {
@@ -7671,7 +7829,7 @@ type SecondFactorChange struct {
 
 func (x *SecondFactorChange) Reset() {
 	*x = SecondFactorChange{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7683,7 +7841,7 @@ func (x *SecondFactorChange) String() string {
 func (*SecondFactorChange) ProtoMessage() {}
 
 func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7696,7 +7854,7 @@ func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondFactorChange.ProtoReflect.Descriptor instead.
 func (*SecondFactorChange) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SecondFactorChange) GetId() string {
@@ -7730,7 +7888,7 @@ type RefundSignIn struct {
 
 func (x *RefundSignIn) Reset() {
 	*x = RefundSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7742,7 +7900,7 @@ func (x *RefundSignIn) String() string {
 func (*RefundSignIn) ProtoMessage() {}
 
 func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7755,7 +7913,7 @@ func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundSignIn.ProtoReflect.Descriptor instead.
 func (*RefundSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RefundSignIn) GetEmail() string {
@@ -7777,7 +7935,7 @@ type GetAccount struct {
 
 func (x *GetAccount) Reset() {
 	*x = GetAccount{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7789,7 +7947,7 @@ func (x *GetAccount) String() string {
 func (*GetAccount) ProtoMessage() {}
 
 func (x *GetAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7802,7 +7960,7 @@ func (x *GetAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccount.ProtoReflect.Descriptor instead.
 func (*GetAccount) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetAccount) GetEmail() string {
@@ -7832,7 +7990,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7844,7 +8002,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7857,7 +8015,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RevokeSessions) GetRequest() *v1.RevokeSessionsRequest {
@@ -7891,7 +8049,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7903,7 +8061,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7916,7 +8074,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -7935,7 +8093,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7947,7 +8105,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7960,7 +8118,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EndSession) GetSession() string {
@@ -7983,7 +8141,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7995,7 +8153,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8008,7 +8166,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -8045,7 +8203,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8057,7 +8215,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8070,7 +8228,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -8134,7 +8292,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8146,7 +8304,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8159,7 +8317,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -8197,7 +8355,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8209,7 +8367,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8222,7 +8380,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -8263,7 +8421,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8275,7 +8433,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8288,7 +8446,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -8317,7 +8475,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8329,7 +8487,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8342,7 +8500,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -8376,7 +8534,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8388,7 +8546,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8401,7 +8559,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -8422,7 +8580,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8434,7 +8592,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8447,7 +8605,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -8482,7 +8640,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8652,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8665,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -8532,7 +8690,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8702,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8715,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -8614,7 +8772,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8626,7 +8784,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8639,7 +8797,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -8694,7 +8852,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8706,7 +8864,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8719,7 +8877,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -8822,7 +8980,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8834,7 +8992,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8847,7 +9005,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -9027,7 +9185,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9039,7 +9197,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9052,7 +9210,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -10621,7 +10779,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10633,7 +10791,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10646,7 +10804,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -10684,7 +10842,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10696,7 +10854,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10709,7 +10867,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -10764,7 +10922,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10776,7 +10934,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10789,7 +10947,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -10855,7 +11013,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10867,7 +11025,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10880,7 +11038,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -10917,7 +11075,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10929,7 +11087,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10942,7 +11100,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -10975,7 +11133,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10987,7 +11145,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11000,7 +11158,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -11034,7 +11192,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11046,7 +11204,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11059,7 +11217,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -11078,7 +11236,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11090,7 +11248,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11103,7 +11261,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -11127,7 +11285,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11139,7 +11297,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11152,7 +11310,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -11179,7 +11337,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11191,7 +11349,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11204,7 +11362,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -11225,7 +11383,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11237,7 +11395,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11250,7 +11408,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -11277,7 +11435,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11289,7 +11447,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11302,7 +11460,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -11329,7 +11487,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11341,7 +11499,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11354,7 +11512,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -11377,7 +11535,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11389,7 +11547,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11402,7 +11560,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -11447,7 +11605,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11459,7 +11617,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11472,7 +11630,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -11516,7 +11674,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11528,7 +11686,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11541,7 +11699,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -11576,7 +11734,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11588,7 +11746,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11601,7 +11759,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -11654,7 +11812,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11666,7 +11824,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11679,7 +11837,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -11719,6 +11877,8 @@ func (x *PlaceLease) GetTtl() *durationpb.Duration {
 
 type TenantReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// After ChangeGroup: the groups that a removed member is no longer in, as principals.
+	LeftGroups []string `protobuf:"bytes,815,rep,name=left_groups,json=leftGroups,proto3" json:"left_groups,omitempty"`
 	// Types that are valid to be assigned to Result:
 	//
 	//	*TenantReply_Error
@@ -11777,7 +11937,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11789,7 +11949,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11802,7 +11962,14 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *TenantReply) GetLeftGroups() []string {
+	if x != nil {
+		return x.LeftGroups
+	}
+	return nil
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -12519,7 +12686,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12531,7 +12698,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12544,7 +12711,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -12567,7 +12734,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12579,7 +12746,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12592,7 +12759,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -12618,7 +12785,7 @@ type RecordStorage struct {
 
 func (x *RecordStorage) Reset() {
 	*x = RecordStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12630,7 +12797,7 @@ func (x *RecordStorage) String() string {
 func (*RecordStorage) ProtoMessage() {}
 
 func (x *RecordStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12643,7 +12810,7 @@ func (x *RecordStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStorage.ProtoReflect.Descriptor instead.
 func (*RecordStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 // Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
@@ -12656,7 +12823,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12668,7 +12835,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12681,7 +12848,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -12703,7 +12870,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12715,7 +12882,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12728,7 +12895,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -12768,7 +12935,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12780,7 +12947,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12793,7 +12960,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -12867,7 +13034,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12879,7 +13046,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12892,7 +13059,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -12946,7 +13113,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12958,7 +13125,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12971,7 +13138,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -13043,7 +13210,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13055,7 +13222,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13068,7 +13235,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -13121,7 +13288,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13133,7 +13300,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13146,7 +13313,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -13230,7 +13397,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13242,7 +13409,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13255,7 +13422,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -13328,7 +13495,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13340,7 +13507,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13353,7 +13520,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -13459,7 +13626,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\",\n" +
 	"\fCountAllowed\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\"X\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\",\n" +
+	"\n" +
+	"Principals\x12\x1e\n" +
+	"\n" +
+	"principals\x18\x01 \x03(\tR\n" +
+	"principals\"X\n" +
 	"\tClaimName\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x1d\n" +
@@ -13581,7 +13753,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x03R\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12\x10\n" +
-	"\x03end\x18\x04 \x01(\bR\x03end\"\xff\x01\n" +
+	"\x03end\x18\x04 \x01(\bR\x03end\"\xba\x02\n" +
 	"\n" +
 	"ExportPage\x12\x16\n" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x1a\n" +
@@ -13589,15 +13761,17 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0eknowledge_base\x18\x03 \x01(\v2\x19.granary.v1.KnowledgeBaseR\rknowledgeBase\x12=\n" +
 	"\tdocuments\x18\x04 \x03(\v2\x1f.granary.node.v1.ExportDocumentR\tdocuments\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\bR\x04last\x12(\n" +
-	"\x10has_access_rules\x182 \x01(\bR\x0ehasAccessRules\"\xcf\x01\n" +
+	"\x10has_access_rules\x182 \x01(\bR\x0ehasAccessRules\x129\n" +
+	"\ffolder_rules\x183 \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\xcf\x01\n" +
 	"\x0eExportDocument\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecR\x04spec\x122\n" +
 	"\x06source\x18\x02 \x01(\v2\x1a.granary.node.v1.SourceRefR\x06source\x120\n" +
 	"\bdocument\x18\x03 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12)\n" +
-	"\x10created_revision\x18\x04 \x01(\x03R\x0fcreatedRevision\"g\n" +
+	"\x10created_revision\x18\x04 \x01(\x03R\x0fcreatedRevision\"\xa2\x01\n" +
 	"\vBeginImport\x12>\n" +
 	"\x06create\x18\x01 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestR\x06create\x12\x18\n" +
-	"\aarchive\x18\x02 \x01(\tR\aarchive\"\x1d\n" +
+	"\aarchive\x18\x02 \x01(\tR\aarchive\x129\n" +
+	"\ffolder_rules\x18\x03 \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\x1d\n" +
 	"\tEndImport\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\"\\\n" +
 	"\fGiveFeedback\x120\n" +
@@ -13611,7 +13785,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xe4>\n" +
+	"\x04Done\"\xbe@\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -13655,7 +13829,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0eexplain_access\x18\xea\x01 \x01(\v2 .granary.v1.ExplainAccessRequestH\x00R\rexplainAccess\x12E\n" +
 	"\rcheck_visible\x18\xeb\x01 \x01(\v2\x1d.granary.node.v1.CheckVisibleH\x00R\fcheckVisible\x12U\n" +
 	"\x13check_replaced_text\x18\xab\x06 \x01(\v2\".granary.node.v1.CheckReplacedTextH\x00R\x11checkReplacedText\x12E\n" +
-	"\rcount_allowed\x18\xac\x06 \x01(\v2\x1d.granary.node.v1.CountAllowedH\x00R\fcountAllowed\x12>\n" +
+	"\rcount_allowed\x18\xac\x06 \x01(\v2\x1d.granary.node.v1.CountAllowedH\x00R\fcountAllowed\x12D\n" +
+	"\flist_folders\x18\xad\x06 \x01(\v2\x1e.granary.v1.ListFoldersRequestH\x00R\vlistFolders\x12Q\n" +
+	"\x11set_folder_access\x18\xae\x06 \x01(\v2\".granary.v1.SetFolderAccessRequestH\x00R\x0fsetFolderAccess\x12?\n" +
+	"\vfind_denied\x18\xaf\x06 \x01(\v2\x1b.granary.node.v1.PrincipalsH\x00R\n" +
+	"findDenied\x12>\n" +
 	"\vread_events\x18\x0f \x01(\v2\x1b.granary.node.v1.ReadEventsH\x00R\n" +
 	"readEvents\x12+\n" +
 	"\x04wake\x18\x10 \x01(\v2\x15.granary.node.v1.WakeH\x00R\x04wake\x12H\n" +
@@ -13778,7 +13956,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa2&\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xc7'\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -13809,7 +13987,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\faccess_rules\x18\xe7\x01 \x01(\v2#.granary.v1.ListAccessRulesResponseH\x00R\vaccessRules\x12S\n" +
 	"\x12access_explanation\x18\xe8\x01 \x01(\v2!.granary.v1.ExplainAccessResponseH\x00R\x11accessExplanation\x125\n" +
 	"\avisible\x18\xe9\x01 \x01(\v2\x18.granary.node.v1.VisibleH\x00R\avisible\x12&\n" +
-	"\rallowed_count\x18\xac\x06 \x01(\x03H\x00R\fallowedCount\x12;\n" +
+	"\rallowed_count\x18\xac\x06 \x01(\x03H\x00R\fallowedCount\x12<\n" +
+	"\afolders\x18\xad\x06 \x01(\v2\x1f.granary.v1.ListFoldersResponseH\x00R\afolders\x12-\n" +
+	"\x06folder\x18\xae\x06 \x01(\v2\x12.granary.v1.FolderH\x00R\x06folder\x126\n" +
+	"\x06denied\x18\xaf\x06 \x01(\v2\x1b.granary.node.v1.PrincipalsH\x00R\x06denied\x12;\n" +
 	"\x06events\x18\n" +
 	" \x01(\v2!.granary.node.v1.ReadEventsResultH\x00R\x06events\x12+\n" +
 	"\x04done\x18\v \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x12D\n" +
@@ -14283,8 +14464,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xde\x16\n" +
-	"\vTenantReply\x12.\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x80\x17\n" +
+	"\vTenantReply\x12 \n" +
+	"\vleft_groups\x18\xaf\x06 \x03(\tR\n" +
+	"leftGroups\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
 	"\bsettings\x18\x03 \x01(\v2\x1f.granary.node.v1.TenantSettingsH\x00R\bsettings\x12<\n" +
@@ -14455,7 +14638,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 130)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -14468,822 +14651,836 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*ChangeGroup)(nil),                         // 8: granary.node.v1.ChangeGroup
 	(*CheckReplacedText)(nil),                   // 9: granary.node.v1.CheckReplacedText
 	(*CountAllowed)(nil),                        // 10: granary.node.v1.CountAllowed
-	(*ClaimName)(nil),                           // 11: granary.node.v1.ClaimName
-	(*CheckVisible)(nil),                        // 12: granary.node.v1.CheckVisible
-	(*Visible)(nil),                             // 13: granary.node.v1.Visible
-	(*Error)(nil),                               // 14: granary.node.v1.Error
-	(*FieldViolation)(nil),                      // 15: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                           // 16: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                         // 17: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                        // 18: granary.node.v1.AddDocuments
-	(*UpsertDocuments)(nil),                     // 19: granary.node.v1.UpsertDocuments
-	(*RecordResults)(nil),                       // 20: granary.node.v1.RecordResults
-	(*AddEach)(nil),                             // 21: granary.node.v1.AddEach
-	(*AddEachResults)(nil),                      // 22: granary.node.v1.AddEachResults
-	(*AddEachResult)(nil),                       // 23: granary.node.v1.AddEachResult
-	(*DropFile)(nil),                            // 24: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 25: granary.node.v1.MoveDocument
-	(*SyncItem)(nil),                            // 26: granary.node.v1.SyncItem
-	(*AddDocumentResult)(nil),                   // 27: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 28: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 29: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 30: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 31: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 32: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 33: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 34: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 35: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 36: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 37: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 38: granary.node.v1.GiveFeedback
-	(*RecordDeclined)(nil),                      // 39: granary.node.v1.RecordDeclined
-	(*SetTestQuestions)(nil),                    // 40: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 41: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 42: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 43: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 44: granary.node.v1.ListFacets
-	(*ListTables)(nil),                          // 45: granary.node.v1.ListTables
-	(*FoundSource)(nil),                         // 46: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 47: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 48: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 49: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 50: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 51: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 52: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 53: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 54: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 55: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 56: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 57: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 58: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 59: granary.node.v1.Access
-	(*NewInvitation)(nil),                       // 60: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 61: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 62: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 63: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 64: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 65: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 66: granary.node.v1.StartSession
-	(*CodeProof)(nil),                           // 67: granary.node.v1.CodeProof
-	(*SecondFactorChange)(nil),                  // 68: granary.node.v1.SecondFactorChange
-	(*RefundSignIn)(nil),                        // 69: granary.node.v1.RefundSignIn
-	(*GetAccount)(nil),                          // 70: granary.node.v1.GetAccount
-	(*RevokeSessions)(nil),                      // 71: granary.node.v1.RevokeSessions
-	(*RenewSession)(nil),                        // 72: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 73: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 74: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 75: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 76: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 77: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 78: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 79: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 80: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 81: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 82: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 83: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 84: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 85: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 86: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 87: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 88: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 89: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 90: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 91: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 92: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 93: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 94: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 95: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 96: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 97: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 98: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 99: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 100: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 101: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 102: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 103: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 104: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 105: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 106: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 107: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 108: granary.node.v1.TenantLlm
-	(*RecordStorage)(nil),                       // 109: granary.node.v1.RecordStorage
-	(*ChargeLlmTokens)(nil),                     // 110: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 111: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 112: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 113: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 114: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 115: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 116: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 117: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 118: granary.node.v1.SearchPageToken
-	nil,                                         // 119: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 120: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 121: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 122: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 123: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 124: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 125: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 126: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 127: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 128: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 129: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 130: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 131: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 132: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 133: granary.v1.DocumentSpec
-	(*v1.TableReading)(nil),                     // 134: granary.v1.TableReading
-	(*v1.RecordResult)(nil),                     // 135: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 136: granary.v1.Document
-	(*v1.Event)(nil),                            // 137: granary.v1.Event
-	(*v1.Progress)(nil),                         // 138: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 139: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 140: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 141: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 142: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 143: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 144: granary.v1.TestRun
-	(*ReplicaControl)(nil),                      // 145: granary.node.v1.ReplicaControl
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 146: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 147: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 148: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 149: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 150: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 151: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 152: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 153: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 154: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 155: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 156: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 157: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 158: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 159: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 160: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 161: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 162: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 163: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 164: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 165: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 166: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 167: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 168: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 169: granary.v1.ExplainAccessRequest
-	(*ReadIndex)(nil),                           // 170: granary.node.v1.ReadIndex
-	(*RescoringVectors)(nil),                    // 171: granary.node.v1.RescoringVectors
-	(*v1.UpdateDocumentRequest)(nil),            // 172: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 173: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 174: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 175: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 176: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 177: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 178: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 179: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 180: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 181: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 182: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 183: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 184: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 185: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 186: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 187: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 188: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 189: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 190: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 191: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 192: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 193: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 194: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 195: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 196: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 197: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 198: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 199: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 200: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 201: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 202: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 203: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 204: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 205: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 206: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 207: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 208: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 209: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 210: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 211: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 212: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 213: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 214: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 215: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 216: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 217: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 218: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 219: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 220: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 221: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 222: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 223: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 224: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 225: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 226: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 227: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 228: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 229: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 230: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 231: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 232: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 233: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 234: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 235: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 236: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 237: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 238: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 239: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 240: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 241: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 242: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 243: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 244: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 245: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 246: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 247: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 248: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 249: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 250: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 251: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 252: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 253: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 254: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 255: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 256: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 257: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 258: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 259: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 260: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 261: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 262: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 263: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 264: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 265: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 266: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 267: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 268: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 269: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 270: granary.node.v1.ReadIndexResult
-	(*v1.Config)(nil),                           // 271: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 272: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 273: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 274: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 275: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 276: granary.v1.Webhook
-	(*Identity)(nil),                            // 277: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 278: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 279: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 280: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 281: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 282: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 283: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 284: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 285: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 286: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 287: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 288: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 289: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 290: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 291: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 292: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 293: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 294: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 295: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 296: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 297: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 298: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 299: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 300: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 301: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 302: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 303: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 304: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 305: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 306: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 307: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 308: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 309: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 310: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 311: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 312: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 313: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 314: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 315: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 316: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 317: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 318: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 319: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 320: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 321: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 322: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 323: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 324: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 325: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 326: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 327: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 328: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 329: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 330: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 331: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 332: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 333: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 334: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 335: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 336: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 337: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 338: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 339: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 340: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 341: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 342: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 343: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 344: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 345: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 346: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 347: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 348: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 349: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 350: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 351: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 352: granary.v1.File
-	(*v1.Tenant)(nil),                           // 353: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 354: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 355: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 356: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 357: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 358: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 359: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 360: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 361: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 362: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 363: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 364: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 365: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 366: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 367: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 368: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 369: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 370: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 371: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 372: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 373: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 374: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 375: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 376: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 377: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 378: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 379: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 380: granary.v1.Llm
+	(*Principals)(nil),                          // 11: granary.node.v1.Principals
+	(*ClaimName)(nil),                           // 12: granary.node.v1.ClaimName
+	(*CheckVisible)(nil),                        // 13: granary.node.v1.CheckVisible
+	(*Visible)(nil),                             // 14: granary.node.v1.Visible
+	(*Error)(nil),                               // 15: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 16: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 17: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 18: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 19: granary.node.v1.AddDocuments
+	(*UpsertDocuments)(nil),                     // 20: granary.node.v1.UpsertDocuments
+	(*RecordResults)(nil),                       // 21: granary.node.v1.RecordResults
+	(*AddEach)(nil),                             // 22: granary.node.v1.AddEach
+	(*AddEachResults)(nil),                      // 23: granary.node.v1.AddEachResults
+	(*AddEachResult)(nil),                       // 24: granary.node.v1.AddEachResult
+	(*DropFile)(nil),                            // 25: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 26: granary.node.v1.MoveDocument
+	(*SyncItem)(nil),                            // 27: granary.node.v1.SyncItem
+	(*AddDocumentResult)(nil),                   // 28: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 29: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 30: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 31: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 32: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 33: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 34: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 35: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 36: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 37: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 38: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 39: granary.node.v1.GiveFeedback
+	(*RecordDeclined)(nil),                      // 40: granary.node.v1.RecordDeclined
+	(*SetTestQuestions)(nil),                    // 41: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 42: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 43: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 44: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 45: granary.node.v1.ListFacets
+	(*ListTables)(nil),                          // 46: granary.node.v1.ListTables
+	(*FoundSource)(nil),                         // 47: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 48: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 49: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 50: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 51: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 52: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 53: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 54: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 55: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 56: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 57: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 58: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 59: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 60: granary.node.v1.Access
+	(*NewInvitation)(nil),                       // 61: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 62: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 63: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 64: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 65: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 66: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 67: granary.node.v1.StartSession
+	(*CodeProof)(nil),                           // 68: granary.node.v1.CodeProof
+	(*SecondFactorChange)(nil),                  // 69: granary.node.v1.SecondFactorChange
+	(*RefundSignIn)(nil),                        // 70: granary.node.v1.RefundSignIn
+	(*GetAccount)(nil),                          // 71: granary.node.v1.GetAccount
+	(*RevokeSessions)(nil),                      // 72: granary.node.v1.RevokeSessions
+	(*RenewSession)(nil),                        // 73: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 74: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 75: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 76: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 77: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 78: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 79: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 80: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 81: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 82: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 83: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 84: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 85: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 86: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 87: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 88: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 89: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 90: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 91: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 92: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 93: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 94: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 95: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 96: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 97: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 98: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 99: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 100: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 101: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 102: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 103: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 104: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 105: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 106: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 107: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 108: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 109: granary.node.v1.TenantLlm
+	(*RecordStorage)(nil),                       // 110: granary.node.v1.RecordStorage
+	(*ChargeLlmTokens)(nil),                     // 111: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 112: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 113: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 114: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 115: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 116: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 117: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 118: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 119: granary.node.v1.SearchPageToken
+	nil,                                         // 120: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 121: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 122: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 123: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 124: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 125: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 126: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 127: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 128: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 129: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 130: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 131: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 132: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 133: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 134: granary.v1.DocumentSpec
+	(*v1.TableReading)(nil),                     // 135: granary.v1.TableReading
+	(*v1.RecordResult)(nil),                     // 136: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 137: granary.v1.Document
+	(*v1.Event)(nil),                            // 138: granary.v1.Event
+	(*v1.Progress)(nil),                         // 139: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 140: granary.v1.KnowledgeBase
+	(*v1.FolderRule)(nil),                       // 141: granary.v1.FolderRule
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 142: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 143: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 144: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 145: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 146: granary.v1.TestRun
+	(*ReplicaControl)(nil),                      // 147: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 148: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 149: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 150: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 151: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 152: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 153: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 154: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 155: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 156: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 157: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 158: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 159: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 160: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 161: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 162: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 163: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 164: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 165: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 166: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 167: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 168: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 169: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 170: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 171: granary.v1.ExplainAccessRequest
+	(*v1.ListFoldersRequest)(nil),               // 172: granary.v1.ListFoldersRequest
+	(*v1.SetFolderAccessRequest)(nil),           // 173: granary.v1.SetFolderAccessRequest
+	(*ReadIndex)(nil),                           // 174: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 175: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 176: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 177: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 178: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 179: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 180: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 181: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 182: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 183: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 184: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 185: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 186: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 187: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 188: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 189: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 190: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 191: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 192: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 193: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 194: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 195: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 196: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 197: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 198: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 199: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 200: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 201: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 202: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 203: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 204: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 205: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 206: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 207: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 208: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 209: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 210: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 211: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 212: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 213: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 214: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 215: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 216: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 217: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 218: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 219: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 220: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 221: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 222: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 223: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 224: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 225: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 226: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 227: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 228: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 229: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 230: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 231: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 232: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 233: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 234: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 235: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 236: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 237: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 238: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 239: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 240: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 241: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 242: granary.v1.ExplainAccessResponse
+	(*v1.ListFoldersResponse)(nil),              // 243: granary.v1.ListFoldersResponse
+	(*v1.Folder)(nil),                           // 244: granary.v1.Folder
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 245: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 246: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 247: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 248: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 249: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 250: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 251: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 252: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 253: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 254: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 255: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 256: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 257: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 258: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 259: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 260: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 261: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 262: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 263: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 264: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 265: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 266: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 267: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 268: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 269: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 270: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 271: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 272: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 273: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 274: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 275: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 276: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 277: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 278: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 279: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 280: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 281: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 282: granary.v1.Webhook
+	(*Identity)(nil),                            // 283: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 284: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 285: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 286: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 287: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 288: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 289: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 290: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 291: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 292: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 293: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 294: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 295: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 296: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 297: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 298: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 299: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 300: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 301: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 302: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 303: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 304: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 305: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 306: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 307: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 308: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 309: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 310: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 311: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 312: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 313: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 314: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 315: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 316: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 317: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 318: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 319: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 320: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 321: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 322: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 323: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 324: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 325: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 326: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 327: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 328: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 329: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 330: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 331: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 332: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 333: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 334: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 335: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 336: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 337: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 338: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 339: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 340: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 341: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 342: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 343: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 344: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 345: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 346: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 347: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 348: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 349: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 350: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 351: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 352: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 353: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 354: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 355: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 356: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 357: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 358: granary.v1.File
+	(*v1.Tenant)(nil),                           // 359: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 360: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 361: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 362: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 363: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 364: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 365: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 366: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 367: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 368: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 369: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 370: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 371: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 372: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 373: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 374: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 375: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 376: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 377: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 378: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 379: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 380: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 381: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 382: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 383: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 384: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 385: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 386: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	131, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	131, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	132, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	119, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	120, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	121, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
-	15,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	130, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	133, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
-	16,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
-	17,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	17,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	134, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
-	135, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
-	17,  // 18: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
-	23,  // 19: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
-	27,  // 20: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
-	14,  // 21: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
-	17,  // 22: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	136, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	133, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	16,  // 25: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	130, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	132, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	137, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	138, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	122, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	139, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	35,  // 32: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	133, // 33: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	16,  // 34: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	136, // 35: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	140, // 36: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	141, // 37: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	142, // 38: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	143, // 39: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	144, // 40: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 41: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	111, // 42: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	112, // 43: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	145, // 44: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
-	140, // 45: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	146, // 46: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	147, // 47: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	148, // 48: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	17,  // 49: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	149, // 50: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	150, // 51: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	151, // 52: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	152, // 53: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	153, // 54: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	154, // 55: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	155, // 56: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	156, // 57: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	157, // 58: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	158, // 59: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	159, // 60: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	160, // 61: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	161, // 62: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	44,  // 63: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	45,  // 64: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	162, // 65: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	163, // 66: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	163, // 67: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	164, // 68: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	165, // 69: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	166, // 70: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	167, // 71: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	168, // 72: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	169, // 73: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	12,  // 74: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	9,   // 75: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
-	10,  // 76: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	29,  // 77: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	32,  // 78: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	52,  // 79: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	170, // 80: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
-	171, // 81: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	33,  // 82: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	36,  // 83: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	96,  // 84: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	97,  // 85: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	100, // 86: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	37,  // 87: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	31,  // 88: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	172, // 89: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	173, // 90: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	174, // 91: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	175, // 92: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	176, // 93: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	177, // 94: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	178, // 95: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	179, // 96: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	180, // 97: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	181, // 98: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	182, // 99: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	25,  // 100: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	183, // 101: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	184, // 102: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	185, // 103: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	186, // 104: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	187, // 105: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	188, // 106: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	189, // 107: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	190, // 108: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	191, // 109: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	26,  // 110: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	192, // 111: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	193, // 112: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	194, // 113: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	195, // 114: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	196, // 115: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	38,  // 116: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	197, // 117: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	198, // 118: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	199, // 119: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	200, // 120: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	201, // 121: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	39,  // 122: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	202, // 123: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	203, // 124: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	204, // 125: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	40,  // 126: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	205, // 127: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	41,  // 128: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	206, // 129: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	207, // 130: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	47,  // 131: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	49,  // 132: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	109, // 133: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	208, // 134: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	209, // 135: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	210, // 136: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 137: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	211, // 138: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	212, // 139: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	213, // 140: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	214, // 141: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	215, // 142: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 143: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 144: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 145: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	216, // 146: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	217, // 147: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 148: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	218, // 149: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	219, // 150: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	220, // 151: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	221, // 152: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 153: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	116, // 154: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	117, // 155: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	222, // 156: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
-	14,  // 157: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	139, // 158: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 159: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	136, // 160: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	223, // 161: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	224, // 162: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	225, // 163: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	46,  // 164: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	226, // 165: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	227, // 166: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	228, // 167: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	229, // 168: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	230, // 169: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	231, // 170: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	232, // 171: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	233, // 172: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	234, // 173: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	235, // 174: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	236, // 175: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	237, // 176: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	238, // 177: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 178: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 179: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	42,  // 180: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	239, // 181: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	240, // 182: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	241, // 183: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	242, // 184: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	243, // 185: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	244, // 186: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	245, // 187: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	246, // 188: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	247, // 189: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	248, // 190: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	249, // 191: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	250, // 192: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	251, // 193: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	252, // 194: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	141, // 195: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	253, // 196: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	254, // 197: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	255, // 198: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	256, // 199: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	79,  // 200: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	257, // 201: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	144, // 202: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	258, // 203: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 204: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	102, // 205: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	98,  // 206: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	48,  // 207: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	50,  // 208: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	259, // 209: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	260, // 210: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	261, // 211: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	262, // 212: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	263, // 213: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	264, // 214: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	265, // 215: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 216: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 217: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	266, // 218: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	267, // 219: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	268, // 220: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	269, // 221: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	270, // 222: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	171, // 223: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	271, // 224: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	272, // 225: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	273, // 226: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	53,  // 227: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	274, // 228: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	275, // 229: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	276, // 230: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	277, // 231: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	273, // 232: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 233: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	132, // 234: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 235: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 236: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	278, // 237: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	279, // 238: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	132, // 239: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	280, // 240: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	130, // 241: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	281, // 242: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 243: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 244: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	282, // 245: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	132, // 246: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	132, // 247: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	130, // 248: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 249: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 250: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	283, // 251: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	132, // 252: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	284, // 253: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	285, // 254: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	286, // 255: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	287, // 256: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	288, // 257: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 258: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	132, // 259: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	132, // 260: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	130, // 261: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	130, // 262: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 263: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	289, // 264: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	290, // 265: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 266: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 267: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 268: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 269: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	291, // 270: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 271: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 272: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 273: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 274: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	292, // 275: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	293, // 276: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	294, // 277: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 278: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	295, // 279: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	296, // 280: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 281: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	297, // 282: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	298, // 283: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	299, // 284: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 285: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	300, // 286: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	301, // 287: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 288: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	302, // 289: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	303, // 290: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	304, // 291: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 292: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	305, // 293: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 294: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 295: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 296: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 297: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 298: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 299: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	306, // 300: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	307, // 301: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	308, // 302: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 303: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 304: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	309, // 305: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	310, // 306: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	311, // 307: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	312, // 308: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	313, // 309: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	314, // 310: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	315, // 311: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	316, // 312: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	317, // 313: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	318, // 314: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	285, // 315: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	319, // 316: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	320, // 317: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	321, // 318: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	322, // 319: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	323, // 320: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	324, // 321: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 322: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	325, // 323: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 324: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	326, // 325: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 326: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 327: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	327, // 328: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 329: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 330: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 331: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 332: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	110, // 333: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	109, // 334: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	328, // 335: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	329, // 336: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	330, // 337: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 338: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	331, // 339: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	332, // 340: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	333, // 341: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	277, // 342: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	334, // 343: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	335, // 344: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	336, // 345: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	337, // 346: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	338, // 347: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	339, // 348: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	340, // 349: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	341, // 350: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	342, // 351: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 352: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 353: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 354: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	343, // 355: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 356: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	344, // 357: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	345, // 358: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	346, // 359: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	347, // 360: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 361: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	348, // 362: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	349, // 363: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	350, // 364: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 365: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	351, // 366: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 367: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	352, // 368: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	271, // 369: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	317, // 370: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	296, // 371: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 372: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	132, // 373: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	141, // 374: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 375: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 376: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	132, // 377: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	130, // 378: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 379: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	353, // 380: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 381: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	354, // 382: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 383: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 384: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	355, // 385: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	356, // 386: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	357, // 387: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	358, // 388: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	359, // 389: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	360, // 390: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 391: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	361, // 392: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 393: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	362, // 394: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 395: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	308, // 396: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	363, // 397: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	317, // 398: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	364, // 399: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	365, // 400: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	366, // 401: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	367, // 402: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 403: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	368, // 404: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	369, // 405: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 406: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	279, // 407: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	370, // 408: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	371, // 409: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	372, // 410: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	373, // 411: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	374, // 412: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	91,  // 413: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 414: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	375, // 415: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	342, // 416: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 417: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 418: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	376, // 419: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	377, // 420: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	378, // 421: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	379, // 422: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	380, // 423: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 424: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	114, // 425: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	113, // 426: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	123, // 427: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	124, // 428: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	125, // 429: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	114, // 430: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	126, // 431: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	111, // 432: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	127, // 433: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	128, // 434: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	132, // 435: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	129, // 436: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	136, // 437: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	115, // 438: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	439, // [439:439] is the sub-list for method output_type
-	439, // [439:439] is the sub-list for method input_type
-	439, // [439:439] is the sub-list for extension type_name
-	439, // [439:439] is the sub-list for extension extendee
-	0,   // [0:439] is the sub-list for field type_name
+	132, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	133, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	120, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	121, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	122, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	16,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
+	131, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	134, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	17,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
+	18,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
+	18,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
+	135, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
+	136, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	18,  // 18: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
+	24,  // 19: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
+	28,  // 20: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
+	15,  // 21: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
+	18,  // 22: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	137, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	134, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	17,  // 25: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	131, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	133, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	138, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	139, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	123, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	140, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	36,  // 32: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	141, // 33: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
+	134, // 34: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	17,  // 35: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	137, // 36: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	142, // 37: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	141, // 38: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
+	143, // 39: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	144, // 40: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	145, // 41: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	146, // 42: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 43: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	112, // 44: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	113, // 45: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	147, // 46: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	142, // 47: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	148, // 48: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	149, // 49: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	150, // 50: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	18,  // 51: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	151, // 52: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	152, // 53: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	153, // 54: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	154, // 55: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	155, // 56: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	156, // 57: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	157, // 58: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	158, // 59: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	159, // 60: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	160, // 61: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	161, // 62: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	162, // 63: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	163, // 64: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	45,  // 65: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	46,  // 66: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	164, // 67: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	165, // 68: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	165, // 69: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	166, // 70: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	167, // 71: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	168, // 72: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	169, // 73: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	170, // 74: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	171, // 75: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	13,  // 76: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	9,   // 77: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
+	10,  // 78: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
+	172, // 79: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
+	173, // 80: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
+	11,  // 81: granary.node.v1.KnowledgeBaseCall.find_denied:type_name -> granary.node.v1.Principals
+	30,  // 82: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	33,  // 83: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	53,  // 84: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	174, // 85: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	175, // 86: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	34,  // 87: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	37,  // 88: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	97,  // 89: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	98,  // 90: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	101, // 91: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	38,  // 92: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	32,  // 93: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	176, // 94: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	177, // 95: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	178, // 96: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	179, // 97: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	180, // 98: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	181, // 99: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	182, // 100: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	183, // 101: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	184, // 102: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	185, // 103: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	186, // 104: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	26,  // 105: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	187, // 106: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	188, // 107: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	189, // 108: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	190, // 109: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	191, // 110: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	192, // 111: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	193, // 112: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	194, // 113: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	195, // 114: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	27,  // 115: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	196, // 116: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	197, // 117: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	198, // 118: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	199, // 119: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	200, // 120: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	39,  // 121: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	201, // 122: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	202, // 123: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	203, // 124: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	204, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	205, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	40,  // 127: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	206, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	207, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	208, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	41,  // 131: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	209, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	42,  // 133: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	210, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	211, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	48,  // 136: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	50,  // 137: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	110, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	212, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	213, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	214, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	29,  // 142: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	215, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	216, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	217, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	218, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	219, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	19,  // 148: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	20,  // 149: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	22,  // 150: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	220, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	221, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	25,  // 153: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	222, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	223, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	224, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	225, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 158: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	117, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	118, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	226, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	15,  // 162: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	140, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	28,  // 164: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	137, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	227, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	228, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	229, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	47,  // 169: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	230, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	231, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	232, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	233, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	234, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	235, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	236, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	237, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	238, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	239, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	240, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	241, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	242, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	14,  // 183: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	243, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
+	244, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
+	11,  // 186: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
+	31,  // 187: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	43,  // 188: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	245, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	246, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	247, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	248, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	249, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	250, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	251, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	252, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	253, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	254, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	255, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	256, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	257, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	258, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	143, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	259, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	260, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	261, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	262, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	80,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	263, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	146, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	264, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	35,  // 212: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	103, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	99,  // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	49,  // 215: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	51,  // 216: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	265, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	266, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	267, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	268, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	269, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	270, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	271, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 224: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	23,  // 225: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	272, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	273, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	274, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	275, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	276, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	175, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	277, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	278, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	279, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	54,  // 235: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	280, // 236: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	281, // 237: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	282, // 238: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	283, // 239: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	279, // 240: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 241: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	133, // 242: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	76,  // 243: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 244: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	284, // 245: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	285, // 246: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	133, // 247: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	286, // 248: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	131, // 249: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	287, // 250: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	61,  // 251: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	61,  // 252: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	288, // 253: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	133, // 254: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	133, // 255: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	131, // 256: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	68,  // 257: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	69,  // 258: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	289, // 259: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	133, // 260: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	290, // 261: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	291, // 262: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	292, // 263: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	293, // 264: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	294, // 265: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	82,  // 266: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	133, // 267: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	133, // 268: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	131, // 269: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	131, // 270: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 271: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	295, // 272: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	296, // 273: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	83,  // 274: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	84,  // 275: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	85,  // 276: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	12,  // 277: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	297, // 278: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	33,  // 279: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	59,  // 280: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	81,  // 281: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	78,  // 282: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	298, // 283: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	299, // 284: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	300, // 285: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	79,  // 286: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	301, // 287: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	302, // 288: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 289: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	303, // 290: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	304, // 291: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	305, // 292: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 293: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	306, // 294: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	307, // 295: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	62,  // 296: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	308, // 297: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	309, // 298: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	310, // 299: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	63,  // 300: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	311, // 301: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	65,  // 302: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	67,  // 303: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	73,  // 304: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	74,  // 305: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	75,  // 306: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	70,  // 307: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	312, // 308: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	313, // 309: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	314, // 310: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	71,  // 311: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	72,  // 312: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	315, // 313: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	316, // 314: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	317, // 315: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	318, // 316: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	319, // 317: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	320, // 318: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	321, // 319: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	322, // 320: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	323, // 321: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	324, // 322: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	291, // 323: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	325, // 324: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	326, // 325: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	327, // 326: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	328, // 327: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	329, // 328: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	330, // 329: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	77,  // 330: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	331, // 331: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	86,  // 332: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	332, // 333: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	91,  // 334: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	105, // 335: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	333, // 336: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	96,  // 337: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	90,  // 338: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	104, // 339: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	102, // 340: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	111, // 341: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	110, // 342: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	334, // 343: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	335, // 344: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	336, // 345: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	108, // 346: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	337, // 347: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	338, // 348: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	339, // 349: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	283, // 350: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	340, // 351: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	341, // 352: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	342, // 353: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	343, // 354: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	344, // 355: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	345, // 356: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	346, // 357: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	347, // 358: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	348, // 359: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 360: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	93,  // 361: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	89,  // 362: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	349, // 363: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	56,  // 364: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	350, // 365: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	351, // 366: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	352, // 367: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	353, // 368: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	57,  // 369: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	354, // 370: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	355, // 371: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	356, // 372: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	55,  // 373: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	357, // 374: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	17,  // 375: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	358, // 376: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	277, // 377: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	323, // 378: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	302, // 379: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	15,  // 380: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	133, // 381: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	143, // 382: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	100, // 383: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	100, // 384: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	133, // 385: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	131, // 386: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	15,  // 387: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	359, // 388: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	53,  // 389: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	360, // 390: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	43,  // 391: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	60,  // 392: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	361, // 393: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	362, // 394: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	363, // 395: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	364, // 396: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	365, // 397: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	366, // 398: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 399: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	367, // 400: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	64,  // 401: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	368, // 402: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	66,  // 403: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	314, // 404: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	369, // 405: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	323, // 406: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	370, // 407: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	371, // 408: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	372, // 409: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	373, // 410: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	87,  // 411: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	374, // 412: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	375, // 413: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	109, // 414: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	285, // 415: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	376, // 416: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	377, // 417: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	378, // 418: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	379, // 419: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	380, // 420: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	92,  // 421: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	106, // 422: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	381, // 423: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	348, // 424: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	95,  // 425: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	58,  // 426: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	382, // 427: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	383, // 428: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	384, // 429: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	385, // 430: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	386, // 431: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 432: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	115, // 433: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	114, // 434: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	124, // 435: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	125, // 436: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	126, // 437: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	115, // 438: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	127, // 439: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	112, // 440: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	128, // 441: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	129, // 442: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	133, // 443: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	130, // 444: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	137, // 445: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	116, // 446: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	447, // [447:447] is the sub-list for method output_type
+	447, // [447:447] is the sub-list for method input_type
+	447, // [447:447] is the sub-list for extension type_name
+	447, // [447:447] is the sub-list for extension extendee
+	0,   // [0:447] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -15294,8 +15491,8 @@ func file_granary_node_v1_node_proto_init() {
 	file_granary_node_v1_apps_proto_init()
 	file_granary_node_v1_identities_proto_init()
 	file_granary_node_v1_replica_proto_init()
-	file_granary_node_v1_node_proto_msgTypes[15].OneofWrappers = []any{}
-	file_granary_node_v1_node_proto_msgTypes[42].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[16].OneofWrappers = []any{}
+	file_granary_node_v1_node_proto_msgTypes[43].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -15328,6 +15525,9 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_CheckVisible)(nil),
 		(*KnowledgeBaseCall_CheckReplacedText)(nil),
 		(*KnowledgeBaseCall_CountAllowed)(nil),
+		(*KnowledgeBaseCall_ListFolders)(nil),
+		(*KnowledgeBaseCall_SetFolderAccess)(nil),
+		(*KnowledgeBaseCall_FindDenied)(nil),
 		(*KnowledgeBaseCall_ReadEvents)(nil),
 		(*KnowledgeBaseCall_Wake)(nil),
 		(*KnowledgeBaseCall_TenantChanged)(nil),
@@ -15403,7 +15603,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[50].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[51].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -15427,6 +15627,9 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_AccessExplanation)(nil),
 		(*KnowledgeBaseReply_Visible)(nil),
 		(*KnowledgeBaseReply_AllowedCount)(nil),
+		(*KnowledgeBaseReply_Folders)(nil),
+		(*KnowledgeBaseReply_Folder)(nil),
+		(*KnowledgeBaseReply_Denied)(nil),
 		(*KnowledgeBaseReply_Events)(nil),
 		(*KnowledgeBaseReply_Done)(nil),
 		(*KnowledgeBaseReply_Deleted)(nil),
@@ -15473,7 +15676,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_ReadIndex)(nil),
 		(*KnowledgeBaseReply_RescoringVectors)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[86].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[87].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -15577,7 +15780,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[105].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[106].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -15630,7 +15833,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   129,
+			NumMessages:   130,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

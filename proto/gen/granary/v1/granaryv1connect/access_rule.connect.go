@@ -37,6 +37,12 @@ const (
 	// AccessRuleServiceDeleteAccessRuleProcedure is the procedure name of the AccessRuleService's
 	// DeleteAccessRule RPC.
 	AccessRuleServiceDeleteAccessRuleProcedure = "/granary.v1.AccessRuleService/DeleteAccessRule"
+	// AccessRuleServiceListFoldersProcedure is the procedure name of the AccessRuleService's
+	// ListFolders RPC.
+	AccessRuleServiceListFoldersProcedure = "/granary.v1.AccessRuleService/ListFolders"
+	// AccessRuleServiceSetFolderAccessProcedure is the procedure name of the AccessRuleService's
+	// SetFolderAccess RPC.
+	AccessRuleServiceSetFolderAccessProcedure = "/granary.v1.AccessRuleService/SetFolderAccess"
 	// AccessRuleServiceExplainAccessProcedure is the procedure name of the AccessRuleService's
 	// ExplainAccess RPC.
 	AccessRuleServiceExplainAccessProcedure = "/granary.v1.AccessRuleService/ExplainAccess"
@@ -75,6 +81,22 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	accessRuleServiceListFoldersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_access_rule_proto.Services().ByName("AccessRuleService").Methods().ByName("ListFolders"),
+			Procedure:        AccessRuleServiceListFoldersProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	accessRuleServiceSetFolderAccessSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_access_rule_proto.Services().ByName("AccessRuleService").Methods().ByName("SetFolderAccess"),
+			Procedure:        AccessRuleServiceSetFolderAccessProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 	accessRuleServiceExplainAccessSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -97,6 +119,14 @@ type AccessRuleServiceClient interface {
 	// Deletes a named rule that no document has. Succeeds if the rule does not exist. Errors:
 	// FAILED_PRECONDITION (ACCESS_RULE_IN_USE).
 	DeleteAccessRule(context.Context, *v1.DeleteAccessRuleRequest) (*emptypb.Empty, error)
+	// Lists the subfolders of a folder, ordered by path. A caller who may not see all documents gets
+	// only the folders and counts of those that it sees, and no rules.
+	ListFolders(context.Context, *v1.ListFoldersRequest) (*v1.ListFoldersResponse, error)
+	// Sets, edits or removes the rule of a folder, or of the whole knowledge base. Readers of its
+	// present and future documents must pass it, as well as each document's own rule. It applies when
+	// the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
+	// the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error)
 	// Explains why a document's rule shows it to a user or hides it. The user also needs a role in
 	// the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error)
@@ -120,6 +150,14 @@ type AccessRuleServiceHandler interface {
 	// Deletes a named rule that no document has. Succeeds if the rule does not exist. Errors:
 	// FAILED_PRECONDITION (ACCESS_RULE_IN_USE).
 	DeleteAccessRule(context.Context, *v1.DeleteAccessRuleRequest) (*emptypb.Empty, error)
+	// Lists the subfolders of a folder, ordered by path. A caller who may not see all documents gets
+	// only the folders and counts of those that it sees, and no rules.
+	ListFolders(context.Context, *v1.ListFoldersRequest) (*v1.ListFoldersResponse, error)
+	// Sets, edits or removes the rule of a folder, or of the whole knowledge base. Readers of its
+	// present and future documents must pass it, as well as each document's own rule. It applies when
+	// the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
+	// the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error)
 	// Explains why a document's rule shows it to a user or hides it. The user also needs a role in
 	// the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error)
@@ -134,6 +172,8 @@ func RegisterAccessRuleServiceHandler(server *connect.Server, svc AccessRuleServ
 		connect.Method{Spec: accessRuleServiceGetAccessRuleSpec(), Handler: adapter.getAccessRule},
 		connect.Method{Spec: accessRuleServiceListAccessRulesSpec(), Handler: adapter.listAccessRules},
 		connect.Method{Spec: accessRuleServiceDeleteAccessRuleSpec(), Handler: adapter.deleteAccessRule},
+		connect.Method{Spec: accessRuleServiceListFoldersSpec(), Handler: adapter.listFolders},
+		connect.Method{Spec: accessRuleServiceSetFolderAccessSpec(), Handler: adapter.setFolderAccess},
 		connect.Method{Spec: accessRuleServiceExplainAccessSpec(), Handler: adapter.explainAccess},
 	)
 }
@@ -155,6 +195,14 @@ func (UnimplementedAccessRuleServiceHandler) ListAccessRules(context.Context, *v
 
 func (UnimplementedAccessRuleServiceHandler) DeleteAccessRule(context.Context, *v1.DeleteAccessRuleRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessRuleService.DeleteAccessRule is not implemented")
+}
+
+func (UnimplementedAccessRuleServiceHandler) ListFolders(context.Context, *v1.ListFoldersRequest) (*v1.ListFoldersResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessRuleService.ListFolders is not implemented")
+}
+
+func (UnimplementedAccessRuleServiceHandler) SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessRuleService.SetFolderAccess is not implemented")
 }
 
 func (UnimplementedAccessRuleServiceHandler) ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error) {
@@ -192,6 +240,22 @@ func (c *accessRuleServiceClient) ListAccessRules(ctx context.Context, req *v1.L
 func (c *accessRuleServiceClient) DeleteAccessRule(ctx context.Context, req *v1.DeleteAccessRuleRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, accessRuleServiceDeleteAccessRuleSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessRuleServiceClient) ListFolders(ctx context.Context, req *v1.ListFoldersRequest) (*v1.ListFoldersResponse, error) {
+	var res v1.ListFoldersResponse
+	if err := c.client.CallUnary(ctx, accessRuleServiceListFoldersSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessRuleServiceClient) SetFolderAccess(ctx context.Context, req *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error) {
+	var res v1.SetFolderAccessResponse
+	if err := c.client.CallUnary(ctx, accessRuleServiceSetFolderAccessSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -249,6 +313,30 @@ func (h accessRuleServiceHandler) deleteAccessRule(ctx context.Context, _ connec
 		return err
 	}
 	res, err := h.svc.DeleteAccessRule(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessRuleServiceHandler) listFolders(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListFoldersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListFolders(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessRuleServiceHandler) setFolderAccess(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetFolderAccessRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetFolderAccess(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/access_rule.proto.
  */
 export const file_granary_v1_access_rule: GenFile = /*@__PURE__*/
-  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJImAKDkFjY2Vzc1J1bGVFZGl0EhEKCWFkZF9hbGxvdxgBIAMoCRIUCgxyZW1vdmVfYWxsb3cYAiADKAkSEAoIYWRkX2RlbnkYAyADKAkSEwoLcmVtb3ZlX2RlbnkYBCADKAkiJwoHRW5kVXNlchIMCgR1c2VyGAEgASgJEg4KBmdyb3VwcxgCIAMoCSKSAQoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJEigKBGVkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0Ij0KFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIj0KFUdldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIlcKFkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiWQoXTGlzdEFjY2Vzc1J1bGVzUmVzcG9uc2USJQoFcnVsZXMYASADKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlEKF0RlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiTgoURXhwbGFpbkFjY2Vzc1JlcXVlc3QSEAoIZG9jdW1lbnQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciK1AQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEg8KB3Zpc2libGUYASABKAgSEwoLZXhwbGFuYXRpb24YAiABKAkSJAoEcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCgphbGxvd2VkX2J5GAQgAygLMhUuZ3JhbmFyeS52MS5BbGxvd0xpc3QSEQoJZGVuaWVkX2J5GAUgAygJEhIKCnByaW5jaXBhbHMYBiADKAky2wMKEUFjY2Vzc1J1bGVTZXJ2aWNlElkKDVNldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5TZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACAhJZCg1HZXRBY2Nlc3NSdWxlEiAuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0QWNjZXNzUnVsZVJlc3BvbnNlIgOQAgESXwoPTGlzdEFjY2Vzc1J1bGVzEiIuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXF1ZXN0GiMuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXNwb25zZSIDkAIBElQKEERlbGV0ZUFjY2Vzc1J1bGUSIy5ncmFuYXJ5LnYxLkRlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISWQoNRXhwbGFpbkFjY2VzcxIgLmdyYW5hcnkudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty]);
+  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJImAKDkFjY2Vzc1J1bGVFZGl0EhEKCWFkZF9hbGxvdxgBIAMoCRIUCgxyZW1vdmVfYWxsb3cYAiADKAkSEAoIYWRkX2RlbnkYAyADKAkSEwoLcmVtb3ZlX2RlbnkYBCADKAkiJwoHRW5kVXNlchIMCgR1c2VyGAEgASgJEg4KBmdyb3VwcxgCIAMoCSKSAQoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJEigKBGVkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0Ij0KFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIj0KFUdldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIlcKFkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiWQoXTGlzdEFjY2Vzc1J1bGVzUmVzcG9uc2USJQoFcnVsZXMYASADKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlEKF0RlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiTgoURXhwbGFpbkFjY2Vzc1JlcXVlc3QSEAoIZG9jdW1lbnQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciLzAQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEg8KB3Zpc2libGUYASABKAgSEwoLZXhwbGFuYXRpb24YAiABKAkSJAoEcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCgphbGxvd2VkX2J5GAQgAygLMhUuZ3JhbmFyeS52MS5BbGxvd0xpc3QSEQoJZGVuaWVkX2J5GAUgAygJEhIKCnByaW5jaXBhbHMYBiADKAkSDgoGZm9sZGVyGAcgASgJEiwKDGZvbGRlcl9ydWxlcxgIIAMoCzIWLmdyYW5hcnkudjEuRm9sZGVyUnVsZSLzAQoGRm9sZGVyEgwKBHBhdGgYASABKAkSDgoGcGFyZW50GAIgASgJEhYKDmRvY3VtZW50X2NvdW50GAMgASgDEh0KFWRpcmVjdF9kb2N1bWVudF9jb3VudBgEIAEoAxIWCg5vd25fcnVsZV9jb3VudBgFIAEoAxISCgpyZXN0cmljdGVkGAYgASgIEiYKBmFjY2VzcxgHIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCglpbmhlcml0ZWQYCCADKAsyFi5ncmFuYXJ5LnYxLkZvbGRlclJ1bGUSFQoNb3JpZ2luX3ByZWZpeBgJIAEoCSJECgpGb2xkZXJSdWxlEg4KBmZvbGRlchgBIAEoCRImCgZhY2Nlc3MYAiABKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUidgoSTGlzdEZvbGRlcnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg4KBmZvbGRlchgCIAEoCRIRCglyZWN1cnNpdmUYAyABKAgSEQoJcGFnZV9zaXplGAQgASgFEhIKCnBhZ2VfdG9rZW4YBSABKAkidwoTTGlzdEZvbGRlcnNSZXNwb25zZRIjCgdmb2xkZXJzGAEgAygLMhIuZ3JhbmFyeS52MS5Gb2xkZXISFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEiIKBmZvbGRlchgDIAEoCzISLmdyYW5hcnkudjEuRm9sZGVyIs0BChZTZXRGb2xkZXJBY2Nlc3NSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg4KBmZvbGRlchgCIAEoCRIoCgZhY2Nlc3MYAyABKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVIABIxCgthY2Nlc3NfZWRpdBgEIAEoCzIaLmdyYW5hcnkudjEuQWNjZXNzUnVsZUVkaXRIABIQCgZyZW1vdmUYBSABKAhIABISCgpyZXF1ZXN0X2lkGAYgASgJQggKBmNoYW5nZSI9ChdTZXRGb2xkZXJBY2Nlc3NSZXNwb25zZRIiCgZmb2xkZXIYASABKAsyEi5ncmFuYXJ5LnYxLkZvbGRlcjKRBQoRQWNjZXNzUnVsZVNlcnZpY2USWQoNU2V0QWNjZXNzUnVsZRIgLmdyYW5hcnkudjEuU2V0QWNjZXNzUnVsZVJlcXVlc3QaIS5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXNwb25zZSIDkAICElkKDUdldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLkdldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACARJfCg9MaXN0QWNjZXNzUnVsZXMSIi5ncmFuYXJ5LnYxLkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QaIy5ncmFuYXJ5LnYxLkxpc3RBY2Nlc3NSdWxlc1Jlc3BvbnNlIgOQAgESVAoQRGVsZXRlQWNjZXNzUnVsZRIjLmdyYW5hcnkudjEuRGVsZXRlQWNjZXNzUnVsZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJTCgtMaXN0Rm9sZGVycxIeLmdyYW5hcnkudjEuTGlzdEZvbGRlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5MaXN0Rm9sZGVyc1Jlc3BvbnNlIgOQAgESXwoPU2V0Rm9sZGVyQWNjZXNzEiIuZ3JhbmFyeS52MS5TZXRGb2xkZXJBY2Nlc3NSZXF1ZXN0GiMuZ3JhbmFyeS52MS5TZXRGb2xkZXJBY2Nlc3NSZXNwb25zZSIDkAICElkKDUV4cGxhaW5BY2Nlc3MSIC5ncmFuYXJ5LnYxLkV4cGxhaW5BY2Nlc3NSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBsYWluQWNjZXNzUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_empty]);
 
 /**
  * Decides who may see a document. A caller must match every allow list, and must not match the deny
@@ -380,7 +380,7 @@ export type ExplainAccessResponse = Message<"granary.v1.ExplainAccessResponse"> 
   explanation: string;
 
   /**
-   * The document's rule. Unset if it has none.
+   * The document's rule, combined with those of its folders. Unset if there is none.
    *
    * @generated from field: granary.v1.AccessRule rule = 3;
    */
@@ -406,6 +406,20 @@ export type ExplainAccessResponse = Message<"granary.v1.ExplainAccessResponse"> 
    * @generated from field: repeated string principals = 6;
    */
   principals: string[];
+
+  /**
+   * The path of the document's folder.
+   *
+   * @generated from field: string folder = 7;
+   */
+  folder: string;
+
+  /**
+   * The rules of folders that cover the document.
+   *
+   * @generated from field: repeated granary.v1.FolderRule folder_rules = 8;
+   */
+  folderRules: FolderRule[];
 };
 
 /**
@@ -416,8 +430,272 @@ export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*
   messageDesc(file_granary_v1_access_rule, 12);
 
 /**
- * Manages document-level permissions: the named access rules of a knowledge base. Documents get a
- * rule from DocumentSpec.access or UpdateDocument.
+ * A folder of documents. It exists while it has a document or a rule.
+ *
+ * @generated from message granary.v1.Folder
+ */
+export type Folder = Message<"granary.v1.Folder"> & {
+  /**
+   * The path, as in Document.folder. "/" is the whole knowledge base.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * The path of the folder that contains it. Empty for "/".
+   *
+   * @generated from field: string parent = 2;
+   */
+  parent: string;
+
+  /**
+   * Number of documents in the folder and all its subfolders.
+   *
+   * @generated from field: int64 document_count = 3;
+   */
+  documentCount: bigint;
+
+  /**
+   * Number of those that are not in a subfolder.
+   *
+   * @generated from field: int64 direct_document_count = 4;
+   */
+  directDocumentCount: bigint;
+
+  /**
+   * How many of document_count also have a rule of their own.
+   *
+   * @generated from field: int64 own_rule_count = 5;
+   */
+  ownRuleCount: bigint;
+
+  /**
+   * Whether the folder has or inherits a rule.
+   *
+   * @generated from field: bool restricted = 6;
+   */
+  restricted: boolean;
+
+  /**
+   * The folder's own rule, with its lists. Unset if it has none.
+   *
+   * @generated from field: granary.v1.AccessRule access = 7;
+   */
+  access?: AccessRule;
+
+  /**
+   * The rules of other folders that its readers must pass too.
+   *
+   * @generated from field: repeated granary.v1.FolderRule inherited = 8;
+   */
+  inherited: FolderRule[];
+
+  /**
+   * To add a file to the folder, append its percent-encoded name to this, and use the result as its
+   * origin. Empty for the folders of connectors.
+   *
+   * @generated from field: string origin_prefix = 9;
+   */
+  originPrefix: string;
+};
+
+/**
+ * Describes the message granary.v1.Folder.
+ * Use `create(FolderSchema)` to create a new message.
+ */
+export const FolderSchema: GenMessage<Folder> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 13);
+
+/**
+ * The access rule of a folder.
+ *
+ * @generated from message granary.v1.FolderRule
+ */
+export type FolderRule = Message<"granary.v1.FolderRule"> & {
+  /**
+   * The path of the folder.
+   *
+   * @generated from field: string folder = 1;
+   */
+  folder: string;
+
+  /**
+   * The rule with its lists, also if it is a named one.
+   *
+   * @generated from field: granary.v1.AccessRule access = 2;
+   */
+  access?: AccessRule;
+};
+
+/**
+ * Describes the message granary.v1.FolderRule.
+ * Use `create(FolderRuleSchema)` to create a new message.
+ */
+export const FolderRuleSchema: GenMessage<FolderRule> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 14);
+
+/**
+ * @generated from message granary.v1.ListFoldersRequest
+ */
+export type ListFoldersRequest = Message<"granary.v1.ListFoldersRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * The path of the folder, which need not exist. Default: "/".
+   *
+   * @generated from field: string folder = 2;
+   */
+  folder: string;
+
+  /**
+   * Lists the subfolders at every depth.
+   *
+   * @generated from field: bool recursive = 3;
+   */
+  recursive: boolean;
+
+  /**
+   * Maximum number of results per page. Default: 50. A page with long rules holds fewer.
+   *
+   * @generated from field: int32 page_size = 4;
+   */
+  pageSize: number;
+
+  /**
+   * The next_page_token of the previous page.
+   *
+   * @generated from field: string page_token = 5;
+   */
+  pageToken: string;
+};
+
+/**
+ * Describes the message granary.v1.ListFoldersRequest.
+ * Use `create(ListFoldersRequestSchema)` to create a new message.
+ */
+export const ListFoldersRequestSchema: GenMessage<ListFoldersRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 15);
+
+/**
+ * @generated from message granary.v1.ListFoldersResponse
+ */
+export type ListFoldersResponse = Message<"granary.v1.ListFoldersResponse"> & {
+  /**
+   * @generated from field: repeated granary.v1.Folder folders = 1;
+   */
+  folders: Folder[];
+
+  /**
+   * Token for the next page. Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 2;
+   */
+  nextPageToken: string;
+
+  /**
+   * The requested folder itself.
+   *
+   * @generated from field: granary.v1.Folder folder = 3;
+   */
+  folder?: Folder;
+};
+
+/**
+ * Describes the message granary.v1.ListFoldersResponse.
+ * Use `create(ListFoldersResponseSchema)` to create a new message.
+ */
+export const ListFoldersResponseSchema: GenMessage<ListFoldersResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 16);
+
+/**
+ * @generated from message granary.v1.SetFolderAccessRequest
+ */
+export type SetFolderAccessRequest = Message<"granary.v1.SetFolderAccessRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * The path of the folder, which may still be empty, or "/" for the whole knowledge base. The rule
+   * of connector://{id} is the connector's own.
+   *
+   * @generated from field: string folder = 2;
+   */
+  folder: string;
+
+  /**
+   * @generated from oneof granary.v1.SetFolderAccessRequest.change
+   */
+  change: {
+    /**
+     * The new rule.
+     *
+     * @generated from field: granary.v1.AccessRule access = 3;
+     */
+    value: AccessRule;
+    case: "access";
+  } | {
+    /**
+     * Changes the rule instead of replacing it.
+     *
+     * @generated from field: granary.v1.AccessRuleEdit access_edit = 4;
+     */
+    value: AccessRuleEdit;
+    case: "accessEdit";
+  } | {
+    /**
+     * Removes the rule.
+     *
+     * @generated from field: bool remove = 5;
+     */
+    value: boolean;
+    case: "remove";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 6;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.SetFolderAccessRequest.
+ * Use `create(SetFolderAccessRequestSchema)` to create a new message.
+ */
+export const SetFolderAccessRequestSchema: GenMessage<SetFolderAccessRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 17);
+
+/**
+ * @generated from message granary.v1.SetFolderAccessResponse
+ */
+export type SetFolderAccessResponse = Message<"granary.v1.SetFolderAccessResponse"> & {
+  /**
+   * @generated from field: granary.v1.Folder folder = 1;
+   */
+  folder?: Folder;
+};
+
+/**
+ * Describes the message granary.v1.SetFolderAccessResponse.
+ * Use `create(SetFolderAccessResponseSchema)` to create a new message.
+ */
+export const SetFolderAccessResponseSchema: GenMessage<SetFolderAccessResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 18);
+
+/**
+ * Manages document-level permissions: the named access rules of a knowledge base, and the rules of
+ * its folders. Documents get their own rule from DocumentSpec.access or UpdateDocument.
  *
  * @generated from service granary.v1.AccessRuleService
  */
@@ -463,6 +741,30 @@ export const AccessRuleService: GenService<{
     methodKind: "unary";
     input: typeof DeleteAccessRuleRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Lists the subfolders of a folder, ordered by path. A caller who may not see all documents gets
+   * only the folders and counts of those that it sees, and no rules.
+   *
+   * @generated from rpc granary.v1.AccessRuleService.ListFolders
+   */
+  listFolders: {
+    methodKind: "unary";
+    input: typeof ListFoldersRequestSchema;
+    output: typeof ListFoldersResponseSchema;
+  },
+  /**
+   * Sets, edits or removes the rule of a folder, or of the whole knowledge base. Readers of its
+   * present and future documents must pass it, as well as each document's own rule. It applies when
+   * the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
+   * the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.AccessRuleService.SetFolderAccess
+   */
+  setFolderAccess: {
+    methodKind: "unary";
+    input: typeof SetFolderAccessRequestSchema;
+    output: typeof SetFolderAccessResponseSchema;
   },
   /**
    * Explains why a document's rule shows it to a user or hides it. The user also needs a role in
