@@ -33,7 +33,7 @@ linters:
         domain-kb:
           files: ["**/internal/domain/kb/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/principal, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/hashtrie, granary.dev/granary/internal/domain/draftmark]
+          allow: [$gostd, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/principal, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/hashtrie, granary.dev/granary/internal/domain/draftmark, golang.org/x/text/unicode/norm]
         domain-tenant:
           files: ["**/internal/domain/tenant/*.go", "**/internal/domain/event/*.go", "!$test"]
           list-mode: strict

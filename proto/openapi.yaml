@@ -11588,6 +11588,10 @@ components:
       description: Selects the documents that match all conditions. An empty filter matches every document.
       type: object
       properties:
+        folder:
+          description: Selects only documents in the folder with this path, and in its subfolders.
+          type: string
+          maxLength: 4096
         states:
           description: This field and nameContains work as in ListDocumentsRequest.
           type: array
@@ -16159,6 +16163,9 @@ components:
           description: The nextPageToken of the previous page.
           type: string
           maxLength: 32768
+        rulesOnly:
+          description: Returns only the folder itself, without counts. This reads no documents, and so is faster.
+          type: boolean
     ListFoldersResponse:
       type: object
       properties:
@@ -19823,6 +19830,7 @@ components:
       properties:
         folder:
           $ref: "#/components/schemas/Folder"
+          description: The folder after the change, without its counts.
     SetGroupRequest:
       type: object
       required:

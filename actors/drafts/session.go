@@ -18,7 +18,7 @@ type Session struct {
 func (m *Manager) As(policy kb.Policy, reader *kb.Reader) Session { return Session{m, policy, reader} }
 
 func (m Session) hides(s *kb.DraftSource) bool {
-	return m.reader != nil && !m.policy.Allows(m.reader, s.Access)
+	return m.reader != nil && !m.policy.AllowsDraft(m.reader, s)
 }
 
 // findWhole returns a draft for an operation that covers all its sources. The caller holds the write lock.

@@ -75,6 +75,7 @@ type Effect struct {
 	Event         kb.Event
 	Before, After *kb.Document
 	Bulk          *kb.BulkChange // in place of Before and After, if the event [kb.AffectsManyDocuments]
+	Rebound       bool           // existing documents, perhaps others than this one, got other folder rules
 }
 
 // DocumentID returns the ID of the changed document, or "" if there is none.

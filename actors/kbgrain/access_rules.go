@@ -75,6 +75,11 @@ func (a accessRules) countAllowed(m *nodev1.KnowledgeBaseCall) *nodev1.Knowledge
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AllowedCount{AllowedCount: int64(n)}}
 }
 
+func (a accessRules) findDenied(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	denied := &nodev1.Principals{Principals: a.kb.Access.FindDenied(m.GetFindDenied().GetPrincipals())}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Denied{Denied: denied}}
+}
+
 func (a accessRules) get(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	return a.ruleReply(m.GetGetAccessRule().GetId())
 }
@@ -110,19 +115,25 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		shown = d.Access()
 	}
 
-	out := &granaryv1.ExplainAccessResponse{
-		Visible:    policy.Allows(reader, d.Access()),
-		Rule:       a.ruleProto(shown),
-		Principals: reader.Principals,
-	}
+	out := matchRule(reader, rule)
+	out.Visible = policy.Allows(reader, d.Access())
+	out.Rule = a.ruleProto(shown)
+	out.Folder = wire.DocumentFolder(a.kb, d)
+	out.FolderRules = wire.FolderRulesProto(policy, d.FolderRules())
+	out.Explanation = describeFolderDecision(policy, reader, d, describeDecision(out))
+	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
+}
+
+// matchRule returns the entries of a rule's lists that a reader matches. The rule may be nil.
+func matchRule(reader *kb.Reader, rule *kb.AccessRule) *granaryv1.ExplainAccessResponse {
+	out := &granaryv1.ExplainAccessResponse{Rule: wire.AccessRuleProto(rule), Principals: reader.Principals}
 	if rule != nil {
 		out.DeniedBy = reader.DeniedBy(rule.Deny)
 		for _, list := range rule.Allow {
 			out.AllowedBy = append(out.AllowedBy, &granaryv1.AllowList{Principals: reader.Matches(list)})
 		}
 	}
-	out.Explanation = describeDecision(out)
-	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
+	return out
 }
 
 func describeDecision(e *granaryv1.ExplainAccessResponse) string {

@@ -22,15 +22,20 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 	}
 
 	d.warnAll(describeMissedMembers(b.kb, slices.Concat(d.leading, d.events)))
+	d.warnAll(describeUnprotectedFolders(b, m, d.events))
 
 	var ways []string
-	if w := b.kb.Access.Widening(slices.Concat(d.leading, d.events)); len(w.Principals) > 0 {
+	w := b.kb.Access.Widening(slices.Concat(d.leading, d.events))
+	if len(w.Principals) > 0 {
 		// Only of many records does the caller not know which it is. Otherwise all files of a folder get the same
 		// text, which a client shows once.
 		if m.GetUpsertDocuments() == nil && m.GetCommitDraft() == nil {
 			w.Documents = nil
 		}
 		ways = append(ways, describeWidening(w, b.seesAll(h)))
+	}
+	if len(w.Folders) > 0 {
+		ways = append(ways, "documents leave the restricted folder "+nameSome(w.Folders)+", whose rule then no longer protects them")
 	}
 	if d.widensBySettings {
 		ways = append(ways, "the connector's new settings may admit more readers from its next run on")
@@ -49,6 +54,9 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 func describeWidening(w kb.Widening, namesPrincipals bool) string {
 	text := "the new rule may admit readers whom the earlier one excluded"
 	switch {
+	case w.Unrestricted != "":
+		text = fmt.Sprintf("without the rule of the folder %q, its documents that have no other rule are open to "+
+			"every viewer of the knowledge base, and to its public keys", w.Unrestricted)
 	case w.Public:
 		text = "without a rule, every viewer of the knowledge base is admitted, and so are its public keys"
 	case slices.Contains(w.Principals, kb.Everyone):

@@ -24,7 +24,7 @@ func resolveConnectorRule(b *base, rule *kb.AccessRule) (*kb.AccessRule, error) 
 	if !b.cfg.Allows(kb.FeatureConnectorRules) {
 		return nil, kb.UpgradeUnfinished()
 	}
-	return b.kb.Access.ResolveConnectorRule(rule)
+	return b.kb.Access.ResolveSharedRule(rule)
 }
 
 // connectorRuleProto returns a connector's rule as a client would send it, or nil if the caller may not read it.

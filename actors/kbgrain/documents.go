@@ -57,6 +57,7 @@ func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 		p = g.work.progress.find(d)
 	}
 	out := wire.DocumentProto(g.ID().ID, d)
+	out.Folder = wire.DocumentFolder(g.kb, d)
 	if p != nil {
 		out.State, out.Progress = granaryv1.DocumentState(p.state), p.fraction
 		out.WaitReason, out.WaitUntil = p.wait.Reason, wire.Timestamp(p.wait.Until)
@@ -114,7 +115,7 @@ func (g *kbGrain) sourceOf(m *nodev1.KnowledgeBaseCall, d *kb.Document, version 
 			"A public key or scoped token cannot download the source of a record; GetDocument returns its fields.")
 	case d.Source.Erased() && (v == 0 || v == d.Version):
 		return nil, kb.ErasedSourceError(d)
-	case g.kb.Documents.HasMembers(d.ID) && g.kb.Access.ClosedArchives()[d.ID]:
+	case g.kb.Documents.HasMembers(d.ID) && g.kb.Access.ClosedArchives()[d.ID], g.kb.Access.MayHideMembers(d):
 		return nil, kb.ClosedArchiveError(d.ID)
 	case v == 0 || v == d.Version:
 		found = &nodev1.FoundSource{

@@ -38,6 +38,7 @@ type export struct {
 	visible func(sample *kb.Document) bool // when it began
 	expired func(*kb.Document) bool        // likewise
 	policy  kb.Policy
+	folders []kb.FolderRule   // that the archive has as such; others become part of the rules of their documents
 	pinned  map[string]string // id by blob, of the documents that have changed since
 	held    []string          // pinned blobs that have become garbage
 	timer   *time.Timer
@@ -57,6 +58,9 @@ func (e *exports) begin() string {
 	x := &export{pinned: make(map[string]string), policy: e.kb.Access.Policy(), closedAt: -1}
 	hides, retention := e.kb.Access.Detached(), e.kb.Documents.Retention()
 	x.docs = e.kb.Documents.View()
+	if !e.kb.Access.IsRestricted() {
+		x.folders = x.policy.FolderRules()
+	}
 	x.visible = func(d *kb.Document) bool { return d.State != kb.StateDeleting && !hides(d) }
 	x.expired = func(d *kb.Document) bool { return retention.ExpiredAt(d, now) }
 	x.timer = time.AfterFunc(exportTimeout, func() { e.tasks.post(func() { e.end(id) }) })
@@ -77,7 +81,7 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 	bytes := 0
 	for d := range x.docs.Between(after+1, math.MaxInt64).Where(x.visible) {
 		switch {
-		case x.expired(d) || d.Source.Erased():
+		case x.expired(d) || d.Source.Erased() || e.kb.Access.MayHideMembers(d):
 		case len(docs) >= size || bytes > maxRulePageBytes:
 			return docs, false
 		case !x.closed[d.ID] && !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)): // its rule may have changed since
@@ -102,7 +106,18 @@ func (e *exports) pinChanged(w *grain.Write) {
 
 // ruleOf returns the lists that a document's rule had when an open export began.
 func (e *exports) ruleOf(id string, d *kb.Document) *kb.AccessRule {
-	return e.open[id].policy.Resolve(d.SourceAccess())
+	x := e.open[id]
+
+	// An import may put a document into another folder: the archive of a member can be left out, and a URL becomes
+	// an origin.
+	if keepsFolder := d.Archive() == "" && (d.Origin != "" || d.Link() == ""); keepsFolder {
+		d = d.Outside(x.folders)
+	}
+	return x.policy.Resolve(d.SourceAccess())
+}
+
+func (e *exports) folderRules(id string) []*granaryv1.FolderRule {
+	return wire.FolderRulesProto(e.open[id].policy, e.open[id].folders)
 }
 
 func (e *exports) hasAccessRules(id string) bool {
@@ -176,6 +191,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 		}
 		out.Export = exports.begin()
 		out.KnowledgeBase, out.HasAccessRules = g.knowledgeBaseProto(), exports.hasAccessRules(out.GetExport())
+		out.FolderRules = exports.folderRules(out.GetExport())
 		out.KnowledgeBase.Config = wire.ConfigProto(g.work.rebuilder.configForExport())
 	}
 	switch id := out.GetExport(); {
@@ -232,7 +248,16 @@ func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDoc
 // decideBeginImport creates a knowledge base that is erased again unless its import completes.
 func (g *kbGrain) decideBeginImport(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetBeginImport()
+	restrictions, err := importedFolderRules(&g.base, r)
+	if err != nil {
+		return decision{}, err
+	}
+
 	d, err := g.create(r.GetCreate())
+	if err != nil {
+		return decision{}, err
+	}
+	d.events = append(d.events, restrictions...)
 	for _, e := range d.events {
 		if c, ok := e.(*kb.Created); ok {
 			c.Importing = r.GetArchive()
@@ -246,7 +271,16 @@ func (g *kbGrain) decideBeginImport(m *nodev1.KnowledgeBaseCall) (decision, erro
 		reply.ImportInBatches = g.cfg.Allows(kb.FeatureBatchUploads)
 		return reply
 	}
-	return d, err
+	return d, nil
+}
+
+// importedFolderRules returns the events that restrict the folders of an import before its first document arrives.
+func importedFolderRules(b *base, r *nodev1.BeginImport) ([]kb.Event, error) {
+	rules, err := wire.FolderRulesOf(b.cfg.Format(), "folder_rules", r.GetFolderRules())
+	if err != nil {
+		return nil, err
+	}
+	return kb.ImportFolderRules(rules)
 }
 
 func (g *kbGrain) decideEndImport(m *nodev1.KnowledgeBaseCall) (decision, error) {

@@ -186,9 +186,14 @@ func (s kbState) ApplyEvent(e storeapi.Event, ev kb.Event) error {
 		return s.ApplyToMany(e.Seq, e.Time, ev, bulk)
 	}
 	id := kb.Subject(ev)
-	before := s.Document(id)
+	before, rebindings := s.Document(id), s.Access.Rebindings()
 	err := s.Apply(e.Seq, e.Time, ev)
-	*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: before, After: s.Document(id)})
+	*s.capture = append(*s.capture, grain.Effect{
+		Event:   ev,
+		Before:  before,
+		After:   s.Document(id),
+		Rebound: s.Access.Rebindings() != rebindings,
+	})
 	return err
 }
 

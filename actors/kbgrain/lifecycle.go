@@ -96,7 +96,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w.redactor.trackCommits(done)
 	for _, wr := range done {
 		for _, e := range wr.Effects {
-			w.index.DropStaleOverlays(e.Event)
+			w.index.DropStaleOverlays(e)
 			w.runner.applyEvent(ctx, e.Event, laneOf(wr))
 			g.applyEffect(ctx, e)
 		}

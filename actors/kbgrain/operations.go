@@ -371,6 +371,23 @@ func newOperations() operationTable {
 			handle: ifExists(fromState(readBy(accessRulesOf, accessRules.list))),
 			resend: grain.ResendRead,
 		},
+		key[nodev1.KnowledgeBaseCall_SetFolderAccess](): {
+			kind:   kindWrite,
+			handle: decided(decideSetFolderAccess),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_ListFolders](): {
+			kind:       kindRead,
+			queue:      queueScan,
+			handle:     ifExists(listFolders),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_FindDenied](): {
+			kind:   kindRead,
+			handle: ifExists(fromState(readBy(accessRulesOf, accessRules.findDenied))),
+			resend: grain.ResendRead,
+		},
 		key[nodev1.KnowledgeBaseCall_ExplainAccess](): {
 			kind:   kindRead,
 			handle: handledBy(accessRulesOf, accessRules.explain),

@@ -112,6 +112,10 @@ func (ix *index) invalidateResults() {
 func (ix *index) collectChanges(done []*grain.Write) {
 	for _, wr := range done {
 		for _, e := range wr.Effects {
+			if e.Rebound {
+				ix.RuleChanges.Add(1)
+			}
+
 			id := e.DocumentID()
 			if id == "" {
 				continue

@@ -186,11 +186,16 @@ func (m *Manager) dropIfIdle(o *overlayIndex) {
 }
 
 // DropStaleOverlays drops the overlay indexes that contain something which a committed event removes.
-func (m *Manager) DropStaleOverlays(e kb.Event) {
-	switch e := e.(type) {
+func (m *Manager) DropStaleOverlays(effect grain.Effect) {
+	// Only an overlay knows the rule of a document whose newest version has no text.
+	if effect.Rebound {
+		m.dropAllOverlays()
+	}
+
+	switch e := effect.Event.(type) {
 	case *kb.DocumentDeleteRequested:
 		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Document(e.ID) != nil })
-	case *kb.DocumentAccessChanged: // only the overlay knows the rule of a document whose newest version has no text
+	case *kb.DocumentAccessChanged:
 		if !retrieval.IsSearchable(m.host.State().Document(e.ID)) {
 			m.dropOverlays(func(o *overlayIndex) bool { return o.last.Document(e.ID) != nil })
 		}

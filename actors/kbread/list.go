@@ -47,6 +47,10 @@ type Query struct {
 
 // NewQuery resolves the order and the cursor of a request, on the mailbox. f replaces its filter expression.
 func NewQuery(k *kb.KB, r *granaryv1.ListDocumentsRequest, f *filter.Filter) (_ *Query, err error) {
+	if _, err := kb.ParseFolder("folder", r.GetFolder()); err != nil {
+		return nil, err
+	}
+
 	q := &Query{
 		request: r,
 		filter:  f,
@@ -158,7 +162,8 @@ func (l *Lister) countStates(candidates iter.Seq[*kb.Document], listed func(*kb.
 
 // hasFieldFilters reports whether a request sets any of the fields that [Lister.listFilter] reads.
 func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
-	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName()) != "" ||
+	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName(), r.GetFolder()) != "" ||
+		r.GetWithoutSubfolders() ||
 		r.GetWithoutOrigin() ||
 		r.GetWithWarnings() ||
 		len(r.GetSha256()) > 0
@@ -167,11 +172,12 @@ func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
 // listFilter returns a predicate for all filters of a request except the states and the filter expression.
 func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
 	hashes, hasPart := setOf(r.GetSha256()), substringMatcher(r.GetNameContains())
+	isInFolder := l.folderFilter(r)
 	return func(d *kb.Document) bool {
 		if d.State == kb.StateDeleting || l.Hides(d) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
-		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 {
+		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 || !isInFolder(d) {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {
@@ -240,6 +246,7 @@ func (l *Lister) Select(r *granaryv1.BatchChangeDocumentsRequest) func(*kb.Docum
 	listed := l.listFilter(&granaryv1.ListDocumentsRequest{
 		NameContains: f.GetNameContains(),
 		WithWarnings: f.GetWithWarnings(),
+		Folder:       f.GetFolder(),
 	})
 	if f == nil {
 		named := documentIDSet(r.GetNames())

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -73,10 +74,16 @@ func (j *job) directoryGroups(ctx context.Context, stores []Store) (all []string
 	return slices.Compact(all), nil
 }
 
-// deniedPrincipals returns whom the documents of source deny in any of the states.
+// deniedPrincipals returns whom the folders and documents of source deny in any of the states.
 func deniedPrincipals(source *kb.KB, states []*kb.KB) map[string]bool {
 	denied := make(map[string]bool)
 	for _, state := range states {
+		for _, f := range state.Access.Policy().FolderRules() {
+			for _, p := range cmp.Or(state.Access.Policy().Resolve(f.Access), f.Access).Deny {
+				denied[p] = true
+			}
+		}
+
 		for d := range state.Documents.All {
 			rule := state.Access.Policy().Resolve(d.Access())
 			if rule == nil || source.Document(d.ID) == nil {

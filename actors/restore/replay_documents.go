@@ -92,6 +92,7 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 		return nil
 	}
 
+	r.replayFolderRules(ctx, rules) // after the deletions, because a document of a tenant file would prevent it
 	r.replayHiddenFields(ctx, present, newer)
 	err = r.deleteDrafts(ctx, name, lastAdded)
 	for _, seq := range feedback {

@@ -91,7 +91,12 @@ func (c *ruleComparison) compareDocument(d *kb.Document) *lostReaders {
 	if d.Live != nil {
 		version = d.Live.Version
 	}
-	return c.compare(d.Access(), now.AccessAt(version))
+
+	// Folders are compared by themselves. That leaves the rules of those that the document has moved to since.
+	if len(now.FolderRules()) > 0 {
+		now = now.Outside(c.newerPolicy.Covering(c.restored.Documents.FolderOf(d)))
+	}
+	return c.compare(d.Outside(d.FolderRules()).Access(), now.AccessAt(version))
 }
 
 // keepNamedRules narrows the named rules of the copy as in the present knowledge base.

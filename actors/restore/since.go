@@ -140,6 +140,9 @@ func (c *copier) reapply(ctx context.Context) error {
 		if err := c.keepConnectorRules(rules); err != nil {
 			return err
 		}
+		if err := c.keepFolderRules(rules); err != nil {
+			return err
+		}
 		if err := c.keepFieldsHidden(present); err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, wanted hitParts) *granary
 		MediaType:   d.Live.MediaType,
 		SourceUrl:   d.Link(),
 		Origin:      d.Origin,
-		Restricted:  d.Rule != "",
+		Restricted:  d.Rule != "" || len(d.FolderRules()) > 0,
 	}
 	if q.request.GetContextBytes() > 0 {
 		out.ChunkCount = int32(d.Live.Chunks)

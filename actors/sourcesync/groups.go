@@ -182,7 +182,7 @@ func (g *groupSync) finish() {
 	for origin, d := range m.known {
 		if rule := cmp.Or(
 			g.changed[origin],
-			m.policy.Resolve(d.Access().Own()),
+			m.policy.Resolve(d.Outside(d.FolderRules()).Access().Own()),
 		); rule != nil && !seen[rule.ID] &&
 			err == nil {
 			seen[rule.ID], err = true, g.ensure(rule)

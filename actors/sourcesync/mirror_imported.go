@@ -14,7 +14,7 @@ func (m *mirror) takeOver(d *kb.Document) {
 
 	w := &wanted{origin: d.Origin, name: d.Name}
 	if d.IsWithheld() { // without a rule, it would count as listed again, and be shown
-		w.rule = d.Access()
+		w.rule = d.Outside(d.FolderRules()).Access()
 	}
 	if err := m.put(w, connector.Item{}, nil); err != nil {
 		m.record(d.Name, err, false)

@@ -7,6 +7,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/principal"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -22,9 +23,11 @@ func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 		add = principal.NormalizeAll(add)
 	}
 
+	var decided []kb.Event
 	g.execute(c, h, command{
-		rule: func() ([]kb.Event, error) {
-			return g.tenant.ChangeGroup(r.GetGroup(), add, r.GetRemove(), r.GetReplace())
+		rule: func() (_ []kb.Event, err error) {
+			decided, err = g.tenant.ChangeGroup(r.GetGroup(), add, r.GetRemove(), r.GetReplace())
+			return decided, err
 		},
 		warn: func([]kb.Event) []string {
 			if missing := g.tenant.NotInGroup(r.GetGroup(), r.GetRemove()); len(missing) > 0 {
@@ -37,7 +40,11 @@ func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 			return nil
 		},
 		reply: func() *nodev1.TenantReply {
-			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Group{Group: g.groupProto(r.GetGroup())}}
+			reply := &nodev1.TenantReply{Result: &nodev1.TenantReply_Group{Group: g.groupProto(r.GetGroup())}}
+			if len(decided) > 0 && !h.GetInternal() {
+				reply.LeftGroups = g.tenant.LeftGroups(decided[0].(*tenant.GroupChanged))
+			}
+			return reply
 		},
 	})
 }

@@ -33,6 +33,8 @@ const (
 	// RestrictedVersion is in the header of a knowledge base whose documents have access rules. Releases that
 	// would drop the rules refuse it.
 	RestrictedVersion = 3
+	// FolderVersion is the same for a knowledge base whose folders have access rules.
+	FolderVersion = 4
 )
 
 // PageSize is the maximum number of documents in one entry.
@@ -66,6 +68,15 @@ type KnowledgeBase struct {
 	Labels          map[string]string `json:"labels,omitempty"`
 	ExpireAfterIdle json.RawMessage   `json:"expire_after_idle,omitempty"` // protobuf JSON
 	KeepVersions    json.RawMessage   `json:"keep_versions,omitempty"`     // protobuf JSON
+
+	FolderRules []FolderRule `json:"folder_rules,omitempty"`
+}
+
+// FolderRule is the access rule of a folder. Access and TokenGroups are as in [Document].
+type FolderRule struct {
+	Folder      string          `json:"folder"`
+	Access      json.RawMessage `json:"access"`
+	TokenGroups []string        `json:"token_groups,omitempty"`
 }
 
 // Document is one line of a page: what is needed to add it again.

@@ -24,6 +24,9 @@ type Limits struct {
 // most metadata allowed each.
 const maxPage = 64 << 20
 
+// maxHeader bounds the header, in bytes. The rules of folders can take most of it.
+const maxHeader = 8 << 20
+
 // sourcesPerDocument counts a document's file and its derived text.
 const sourcesPerDocument = 2
 
@@ -238,7 +241,7 @@ func whole(t *tar.Reader, h *tar.Header, limit int64) ([]byte, Entry, error) {
 }
 
 func (r *reader) header(h *tar.Header) error {
-	data, err := r.whole(h, 1<<20)
+	data, err := r.whole(h, maxHeader)
 	if err != nil {
 		return err
 	}
@@ -246,9 +249,9 @@ func (r *reader) header(h *tar.Header) error {
 	if err := json.Unmarshal(data, &out); err != nil {
 		return invalidf("%s is not a valid JSON header", headerName)
 	}
-	if out.Format != Format || out.Version != Version && out.Version != RestrictedVersion {
-		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d and %d",
-			out.Format, out.Version, Format, Version, RestrictedVersion)
+	if out.Format != Format || out.Version != Version && out.Version != RestrictedVersion && out.Version != FolderVersion {
+		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d, %d and %d",
+			out.Format, out.Version, Format, Version, RestrictedVersion, FolderVersion)
 	}
 	if r.id != "" && out.KnowledgeBase.ID != r.id {
 		return invalidf("directory %.80q contains a different knowledge base, %.80q", r.id, out.KnowledgeBase.ID)

@@ -231,6 +231,12 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 		h.Version = archive.RestrictedVersion
 	}
 	var err error
+	if h.KnowledgeBase.FolderRules, err = e.folderRules(first.GetFolderRules()); err != nil {
+		return h, err
+	}
+	if len(h.KnowledgeBase.FolderRules) > 0 {
+		h.Version = archive.FolderVersion
+	}
 	if h.KnowledgeBase.ExpireAfterIdle, err = message(k.GetExpireAfterIdle()); err != nil {
 		return h, err
 	}

@@ -92,6 +92,7 @@ type importer struct {
 	expired   int64
 	checked   bool // validate only; nothing is stored
 
+	folderRules  []*v1.FolderRule
 	directory    directory
 	hasDirectory bool // the archive brings the groups of its tenant
 
@@ -201,6 +202,9 @@ func (im *importer) Header(h archive.Header) error {
 	if err := im.Validate(im.create); err != nil {
 		return err
 	}
+	if err := im.readFolderRules(k.FolderRules); err != nil {
+		return err
+	}
 	return im.probe()
 }
 
@@ -223,7 +227,7 @@ func (im *importer) probe() error {
 	create.ValidateOnly = true
 	_, err := im.ask(
 		&nodev1.KnowledgeBaseCall{
-			Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create}},
+			Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create, FolderRules: im.folderRules}},
 		},
 		im.beginKey(),
 	)
@@ -310,7 +314,7 @@ func (im *importer) Document(d archive.Document) error {
 	if err := im.Validate(spec); err != nil {
 		return err
 	}
-	if err := im.checkDeniedGroups(d, spec.GetAccess()); err != nil {
+	if err := im.checkDeniedGroups(d.TokenGroups, spec.GetAccess()); err != nil {
 		return err
 	}
 	im.documents++

@@ -34,14 +34,51 @@ func (e *exporter) document(d *nodev1.ExportDocument) (archive.Document, error) 
 	return out, err
 }
 
-// checkDeniedGroups refuses a document whose rule denies a group of the source's directory that this tenant lacks,
-// because the group's members could then read it.
-func (im *importer) checkDeniedGroups(d archive.Document, rule *v1.AccessRule) error {
+// folderRules converts the rules of folders for the archive.
+func (e *exporter) folderRules(rules []*v1.FolderRule) (out []archive.FolderRule, err error) {
+	for _, r := range rules {
+		rule := archive.FolderRule{Folder: r.GetFolder()}
+		if rule.Access, err = message(r.GetAccess()); err != nil {
+			return nil, err
+		}
+		if rule.TokenGroups, err = e.directory.missing(e.ctx, e.Backend, r.GetAccess().GetDeny()); err != nil {
+			return nil, err
+		}
+		out = append(out, rule)
+	}
+	return out, nil
+}
+
+// readFolderRules decodes the rules of an archive's folders. The knowledge base validates them.
+func (im *importer) readFolderRules(rules []archive.FolderRule) error {
+	switch {
+	case len(rules) > 0 && !im.Allows(kb.FeatureFolderRules): // a node of the previous release would ignore them
+		return kb.UpgradeUnfinished()
+	case len(rules) > kb.MaxFolderRules:
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains too many folder rules.")
+	}
+
+	for _, r := range rules {
+		rule := &v1.FolderRule{Folder: r.Folder}
+		if err := decodeSetting(r.Access, &rule.Access, "an invalid folder rule"); err != nil {
+			return err
+		}
+		if err := im.checkDeniedGroups(r.TokenGroups, rule.GetAccess()); err != nil {
+			return err
+		}
+		im.folderRules = append(im.folderRules, rule)
+	}
+	return nil
+}
+
+// checkDeniedGroups refuses a rule that denies a group of the source's directory that this tenant lacks,
+// because the group's members could then read its documents.
+func (im *importer) checkDeniedGroups(tokenGroups []string, rule *v1.AccessRule) error {
 	if im.hasDirectory {
 		return nil
 	}
 	denied := slices.DeleteFunc(slices.Clone(rule.GetDeny()), func(p string) bool {
-		return slices.Contains(d.TokenGroups, p)
+		return slices.Contains(tokenGroups, p)
 	})
 	missing, err := im.directory.missing(im.ctx, im.Backend, denied)
 	if len(missing) > 0 {

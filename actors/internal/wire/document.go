@@ -44,6 +44,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		Metadata:      d.Metadata,
 		TypedMetadata: TypedMetadataProto(d.Metadata, d.Types),
 		Origin:        d.Origin,
+		RestrictedBy:  kb.FolderPaths(d.FolderRules()),
 		Warnings:      d.Content.Warnings,
 		CreateTime:    Timestamp(d.Created),
 		UpdateTime:    Timestamp(d.Updated),

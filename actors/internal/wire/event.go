@@ -43,6 +43,8 @@ func EventProto(kbID string, seq int64, at time.Time, principal, requestID strin
 		setDetails(out, "access_rule", e.Rule.ID)
 	case *kb.AccessRuleDeleted:
 		setDetails(out, "access_rule", e.ID)
+	case *kb.FolderRuleSet:
+		setDetails(out, "folder", e.Folder)
 	case *kb.ConnectorSet:
 		setDetails(out, "site", e.ID, "address", e.Address)
 	case *kb.ConnectorRemoved:

@@ -67,6 +67,7 @@ binary is both the server and its command-line client.`,
 		access.NewKeyCmd(a),
 		access.NewRoleCmd(a),
 		access.NewRuleCmd(a),
+		access.NewFolderCmd(a),
 		access.NewGroupCmd(a),
 		tenant.NewCmd(
 			a,
@@ -122,7 +123,7 @@ and API keys, and with an operator token those of tenants and nodes.`
 // groupCommands groups the commands on the top-level help page by task.
 func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
-		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"},
+		{"Knowledge bases and documents:", "kb doc folder file draft sync site connector watch"},
 		{"Search:", "search suggest facets ask sql tables table feedback mcp"},
 		{"Authentication:", "login logout whoami account"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key sso llm webhook audit receipt user"},

@@ -89,6 +89,9 @@ func (s documents) BatchChangeDocuments(
 	if req.GetFilter().GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	if err := s.RequireUpgradeFor(kb.FeatureFolderRules, req.GetFilter().GetFolder()); err != nil {
+		return nil, err
+	}
 	if err := s.RequireUpgradeFor(kb.FeatureDocumentFilters, req.GetFilter().GetExpression()); err != nil {
 		return nil, err
 	}

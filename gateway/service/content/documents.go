@@ -33,6 +33,9 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 	if req.GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	if (req.GetFolder() != "" || req.GetWithoutSubfolders()) && !s.Allows(kb.FeatureFolderRules) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	if err := s.RequireUpgradeFor(kb.FeatureDocumentFilters, req.GetFilter(), req.GetOrderBy()); err != nil {
 		return nil, err
 	}

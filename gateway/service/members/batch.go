@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
@@ -63,7 +64,7 @@ func (s members) BatchCreateMembers(
 	rpc.DropWarnings(ctx)
 
 	// All addresses share the time for this check. Those that it does not reach get a warning that says so.
-	check, cancel := context.WithTimeout(ctx, checkTimeout)
+	check, cancel := context.WithTimeout(ctx, service.SurveyTimeout)
 	defer cancel()
 	for _, added := range out.GetAdded() {
 		added.Warnings = append(added.Warnings, s.describeAllowedDocuments(check, added.GetMember().GetEmail())...)

@@ -2,6 +2,9 @@ package tenancy
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -28,9 +31,11 @@ func askDirectory[R any](
 
 // SetGroup implements the service.
 func (s groups) SetGroup(ctx context.Context, req *v1.SetGroupRequest) (*v1.SetGroupResponse, error) {
-	group, err := askDirectory(ctx, s, req.GetRequestId(), (*nodev1.TenantReply).GetGroup,
-		service.ChangeGroupCall(&nodev1.ChangeGroup{Group: req.GetGroup(), Add: req.GetMembers(), Replace: true}))
-	return &v1.SetGroupResponse{Group: group}, err
+	change := &nodev1.ChangeGroup{Group: req.GetGroup(), Add: req.GetMembers(), Replace: true}
+	reply, err := s.AskTenant(ctx, service.ChangeGroupCall(change), req.GetRequestId())
+
+	rpc.Warn(ctx, s.describeEndedDenials(ctx, reply.GetLeftGroups())...)
+	return &v1.SetGroupResponse{Group: reply.GetGroup()}, rpc.Check(reply.GetGroup(), err)
 }
 
 // UpdateGroupMembers implements the service.
@@ -41,8 +46,37 @@ func (s groups) UpdateGroupMembers(
 	change := &nodev1.ChangeGroup{Group: req.GetGroup(), Add: req.GetAdd(), Remove: req.GetRemove()}
 	reply, err := s.AskTenant(ctx, service.ChangeGroupCall(change), req.GetRequestId())
 
-	out := &v1.UpdateGroupMembersResponse{Group: reply.GetGroup(), Warnings: reply.GetWarnings()}
+	denials := s.describeEndedDenials(ctx, reply.GetLeftGroups())
+	rpc.Warn(ctx, denials...)
+
+	out := &v1.UpdateGroupMembersResponse{Group: reply.GetGroup(), Warnings: slices.Concat(reply.GetWarnings(), denials)}
 	return out, rpc.Check(reply.GetGroup(), err)
+}
+
+// describeEndedDenials warns if a rule denies one of the groups that removed members have left.
+func (s groups) describeEndedDenials(ctx context.Context, left []string) []string {
+	if len(left) == 0 {
+		return nil
+	}
+
+	var places []string
+	find := &nodev1.KnowledgeBaseCall_FindDenied{FindDenied: &nodev1.Principals{Principals: left}}
+	read := &nodev1.KnowledgeBaseCall{Operation: find}
+	isComplete := s.Survey(ctx, read, func(id string, reply *nodev1.KnowledgeBaseReply) {
+		for _, group := range reply.GetDenied().GetPrincipals() {
+			places = append(places, group+" in "+id)
+		}
+	})
+
+	switch {
+	case len(places) > 0:
+		return []string{fmt.Sprintf("This change widens access: the removed members are no longer excluded by the "+
+			"rules that deny %.500s.", strings.Join(places, ", "))}
+	case !isComplete:
+		return []string{"This change may widen access: not every knowledge base could be checked for rules that " +
+			"deny the group."}
+	}
+	return nil
 }
 
 // ListGroups implements the service.

@@ -57,6 +57,11 @@ type accessState struct {
 
 	replaced   map[string][]replacedVersion // by hash
 	lastChange ruleChange
+	rebindings int64 // see [Access.Rebindings]
+
+	// Caches, which may be nil.
+	bindings map[binding]*AccessRule
+	siblings siblingIndex
 }
 
 // stageCounts counts documents by pending stage. The first entry is not maintained.
@@ -88,12 +93,12 @@ func (ac *Access) ensureState() *accessState {
 	return ac.state
 }
 
-// InUse reports whether any document of the knowledge base has or had a rule, or a named rule exists.
+// InUse reports whether any document of the knowledge base has or had a rule, or a named or folder rule exists.
 func (ac *Access) InUse() bool {
-	return ac.state != nil && len(ac.state.inUse)+len(ac.state.policy.named) > 0
+	return ac.state != nil && len(ac.state.inUse)+len(ac.state.policy.named)+len(ac.state.policy.folders) > 0
 }
 
-// Policy returns the named rules.
+// Policy returns the named rules and the folder rules.
 func (ac *Access) Policy() Policy {
 	if ac.state == nil {
 		return Policy{}
@@ -128,6 +133,7 @@ func (ac *Access) assign(d *Document, rule *AccessRule) {
 func (ac *Access) account(old, now *Document) {
 	ac.count(now, 1) // first, so that a rule that stays in use is not dropped
 	ac.count(old, -1)
+	ac.accountSiblings(old, now)
 	if old != nil && now != nil && old.Access() != now.Access() {
 		ac.state.policy.Revision = ac.owner.revision + 1 // of the event being applied
 	}
@@ -135,13 +141,13 @@ func (ac *Access) account(old, now *Document) {
 
 // count adds a document to the counts of its rules, or subtracts it.
 func (ac *Access) count(d *Document, by int) {
-	if d == nil || d.access == nil && d.Guards == nil {
+	if d == nil || d.newestAccess() == nil && d.Guards == nil {
 		return
 	}
 	a := ac.ensureState()
 	a.indexReplaced(d, by)
 	a.count(d.access, true, by)
-	for _, g := range d.guards().Rules {
+	for _, g := range d.guards().all() {
 		a.count(g.rule, g.Current, by)
 	}
 	if d.guards().Served != nil {
@@ -171,7 +177,7 @@ func (a *accessState) count(rule *AccessRule, current bool, by int) {
 
 // rememberErased keeps the rules of a document that is erased at seq.
 func (ac *Access) rememberErased(d *Document, seq int64) {
-	for _, g := range d.guards().Rules {
+	for _, g := range d.guards().all() {
 		if g.Current {
 			g.Revision = seq
 		}
@@ -202,7 +208,7 @@ func (ac *Access) applyNamedRule(seq int64, id string, rule *AccessRule) {
 	if named[id] = rule; rule == nil {
 		delete(named, id)
 	}
-	a.policy = Policy{Revision: seq, named: named}
+	a.policy.Revision, a.policy.named = seq, named
 }
 
 // accessImage is the stored form of accessState. Each rule is stored once, and documents refer to it by id.
@@ -212,6 +218,7 @@ type accessImage struct {
 	InUse    []*AccessRule    `json:"in_use,omitempty"`
 	Erased   []erasedDocument `json:"erased,omitempty"`
 	Horizon  int64            `json:"horizon,omitempty"`
+	Folders  []FolderRule     `json:"folders,omitempty"`
 }
 
 func compareRules(a, b *AccessRule) int { return strings.Compare(a.ID, b.ID) }
@@ -225,6 +232,7 @@ func (a *accessState) image() *accessImage {
 		Named:    slices.SortedFunc(maps.Values(a.policy.named), compareRules),
 		Erased:   a.erased,
 		Horizon:  a.horizon,
+		Folders:  a.policy.folders,
 	}
 	for _, u := range a.inUse {
 		im.InUse = append(im.InUse, u.rule)
@@ -240,8 +248,10 @@ func (ac *Access) restore(im *accessImage, docs []*Document) error {
 	} else {
 		ac.ensureState().policy = Policy{Revision: im.Revision, named: make(map[string]*AccessRule, len(im.Named))}
 		ac.state.erased, ac.state.horizon = im.Erased, im.Horizon
+		ac.state.policy.folders = im.Folders
 	}
-	if slices.Contains(im.Named, nil) || slices.Contains(im.InUse, nil) {
+	lacksRule := func(r FolderRule) bool { return r.Access == nil }
+	if slices.Contains(im.Named, nil) || slices.ContainsFunc(im.Folders, lacksRule) || slices.Contains(im.InUse, nil) {
 		return fmt.Errorf("kb: snapshot of %q: an access rule is empty", ac.owner.id)
 	}
 	for _, r := range im.Named {

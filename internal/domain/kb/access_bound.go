@@ -1,12 +1,17 @@
 package kb
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
-// BoundRules are the two rules that a reader of a connector's document must pass. They are stored apart, so that the
-// connector's can be replaced or removed without asking the source for the other.
+// BoundRules are the rules that a reader of a document must all pass: its own, its connector's and those of its folders.
+// They are kept apart, so that each can be replaced or removed without knowing the others.
 type BoundRules struct {
 	Own       RulePart `json:"own,omitzero"` // from the source or set by hand; zero if there is none
 	Connector RulePart `json:"connector"`
+
+	folders []FolderRule // only in a rule that is derived, and never stored; see [KB.place]
 }
 
 // RulePart is an [AccessRule] that is not bound itself.
@@ -33,7 +38,7 @@ func (p RulePart) rule() *AccessRule {
 
 func (r *AccessRule) isBound() bool { return r != nil && r.Bound != nil }
 
-// Own returns a document's rule without that of its connector. It accepts nil.
+// Own returns a document's rule without those of its connector and folders. It accepts nil.
 func (r *AccessRule) Own() *AccessRule {
 	if r.isBound() {
 		return r.Bound.Own.rule()
@@ -62,9 +67,34 @@ func (p Policy) bind(rule, connector *AccessRule) *AccessRule {
 	return bound
 }
 
-// unbind takes one connector's rule off a document's. That of another connector becomes part of the result.
+// bindFolders returns a document's stored rule, which may be nil, under the rules of its folders. It returns nil if
+// there are none.
+func bindFolders(stored *AccessRule, folders []FolderRule) *AccessRule {
+	if len(folders) == 0 {
+		return nil
+	}
+
+	parts := BoundRules{Own: partOf(stored)}
+	if stored.isBound() {
+		parts = *stored.Bound
+	}
+	parts.folders = folders
+	return &AccessRule{Allow: [][]string{nil}, Bound: &parts}
+}
+
+// parts returns the rules that are not nil, the document's own first.
+func (b *BoundRules) parts() []*AccessRule {
+	rules := []*AccessRule{b.Own.rule(), b.Connector.rule()}
+	for _, f := range b.folders {
+		rules = append(rules, f.Access)
+	}
+	return slices.DeleteFunc(rules, func(r *AccessRule) bool { return r == nil })
+}
+
+// unbind takes one connector's rule off a document's. Those of another connector and of folders become part of the
+// result.
 func (p Policy) unbind(rule, connector *AccessRule) *AccessRule {
-	if rule.isBound() && rule.Bound.Connector.ID == connector.id() {
+	if rule.isBound() && rule.Bound.Connector.ID == connector.id() && rule.Bound.folders == nil {
 		return rule.Own()
 	}
 	return p.flatten(rule)
@@ -75,7 +105,7 @@ func (p Policy) flatten(rule *AccessRule) *AccessRule {
 	if !rule.isBound() {
 		return rule
 	}
-	return p.intersect(rule.Own(), rule.Bound.Connector.rule())
+	return p.intersectAll(nil, rule.Bound.parts())
 }
 
 // intersectBound is [Policy.intersect] for rules of which at least one is bound. The other one narrows the own rule even

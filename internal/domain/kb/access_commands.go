@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -38,18 +39,45 @@ func (ac *Access) CountWithRule(id string) int {
 }
 
 // CountAllowed counts the documents whose allow lists name a principal.
-func (ac *Access) CountAllowed(p string) (documents int) {
+func (ac *Access) CountAllowed(p string) int {
 	if ac.state == nil {
 		return 0
 	}
 
 	namesPrincipal := func(list []string) bool { return contains(list, p) }
-	for _, u := range ac.state.inUse {
-		if rule := ac.Policy().Resolve(u.rule); rule != nil && slices.ContainsFunc(rule.Allow, namesPrincipal) {
-			documents += u.documents
+	allows := make(map[*AccessRule]bool)
+	return ac.docs.View().Count(func(d *Document) bool {
+		if _, isKnown := allows[d.Access()]; !isKnown {
+			rule := ac.Policy().Resolve(d.Access())
+			allows[d.Access()] = rule != nil && slices.ContainsFunc(rule.Allow, namesPrincipal)
+		}
+		return allows[d.Access()]
+	})
+}
+
+// FindDenied returns those of some principals that the rule of a document, folder or connector denies.
+func (ac *Access) FindDenied(principals []string) []string {
+	var rules []*AccessRule
+	for _, s := range ac.connectors.list {
+		rules = append(rules, s.Access)
+	}
+	for _, f := range ac.Policy().folders {
+		rules = append(rules, f.Access)
+	}
+	if ac.state != nil {
+		for _, u := range ac.state.inUse {
+			rules = append(rules, u.rule)
 		}
 	}
-	return documents
+
+	var denied []string
+	for _, rule := range rules {
+		if lists := ac.Policy().Resolve(rule); lists != nil {
+			denied = append(denied, lists.Deny...)
+		}
+	}
+	denied = deniedPrincipals(sortedSet(denied))
+	return slices.DeleteFunc(slices.Clone(principals), func(p string) bool { return !contains(denied, p) })
 }
 
 // SetRule decides to create or replace a named rule. It returns no events if nothing changes.
@@ -80,7 +108,7 @@ func (ac *Access) DeleteRule(id string) ([]Event, error) {
 	if err := ac.owner.Exists(); err != nil || ac.Policy().named[id] == nil {
 		return nil, err
 	}
-	if err := ac.connectors.checkRuleUnused(id); err != nil {
+	if err := cmp.Or(ac.connectors.checkRuleUnused(id), ac.Policy().checkUnusedByFolders(id)); err != nil {
 		return nil, err
 	}
 	if n := ac.CountWithRule(id) + ac.state.countBoundTo(id); n > 0 {
@@ -151,6 +179,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	}
 	if r.Site != "" && r.Access == nil {
 		r.Access = k.Access.inheritedRule(r, func(d *Document) bool { return k.Access.isRuledByHand(d, r.Site) })
+		r.Access = k.Access.keepFolderRules(r.Access, k.Documents.fromOrigin(r.Origin), r)
 	}
 	imported, err := k.Access.importRule(&r)
 	if err != nil {
@@ -162,6 +191,9 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		}
 	}
 	a, err := k.addContent(r)
+	if err == nil {
+		err = k.Access.checkPlacements(a.Events)
+	}
 	if err != nil {
 		return Addition{}, err
 	}
@@ -204,7 +236,7 @@ func (ac *Access) change(d *Document, rule *AccessRule) ([]Event, error) {
 	rule, err := ac.resolve(rule)
 	rule = ac.bind(d, rule)
 	switch {
-	case err != nil || rule.id() == d.Rule && (len(d.heldRules()) == 0 || d.State.Pending()):
+	case err != nil || rule.id() == d.Rule && (len(d.heldRules()) == 0 && !d.isHeldByFolder() || d.State.Pending()):
 		return nil, err
 	case d.Source.File != "":
 		return nil, fileAccessError()

@@ -50,7 +50,7 @@ func (e RuleEdit) ApplyToDocument(field string, d *Document) (*AccessRule, []str
 	switch {
 	case d.IsWithheld():
 		return nil, nil, notEditableError("the document is hidden until its connector has run; replace the whole rule")
-	case len(d.heldRules()) > 0 && !d.State.Pending():
+	case (len(d.heldRules()) > 0 || d.isHeldByFolder()) && !d.State.Pending():
 		// Any new rule would also open the searchable version, see [Access.change].
 		return nil, nil, notEditableError("the document's searchable version has another rule than its newest, " +
 			"which was not processed; replace the whole rule")

@@ -18,6 +18,8 @@ const maxGuards = 16
 // Guards protects the older text of a document. It is immutable.
 type Guards struct {
 	Rules []Guard `json:"rules,omitempty"` // oldest first
+	// Folders has the rules that the document's folders had, and that no longer cover it. Several may end at one version.
+	Folders []Guard `json:"folders,omitempty"`
 	// Served is the name and metadata of the searchable text, while a newer version with others is not ready.
 	Served *Description `json:"served,omitempty"`
 	// Replaced lists recent contents of a connector's file or an archive's member, oldest first.
@@ -53,6 +55,13 @@ func (d *Document) guards() Guards {
 	return *d.Guards
 }
 
+func (g Guards) all() []Guard {
+	if len(g.Folders) == 0 {
+		return g.Rules
+	}
+	return slices.Concat(g.Rules, g.Folders)
+}
+
 // setGuards gives guards to a document that is being changed, and derives its effective rule.
 func (d *Document) setGuards(rules []Guard, served *Description) {
 	if len(rules) > maxGuards {
@@ -61,11 +70,11 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 		rules[0].Rule = rules[0].rule.ID
 	}
 	was := d.guards()
-	if d.Guards = nil; len(rules) == 0 && served == nil && len(was.Replaced) == 0 && !was.OwnRule {
+	if d.Guards = nil; len(rules)+len(was.Folders) == 0 && served == nil && len(was.Replaced) == 0 && !was.OwnRule {
 		return
 	}
-	d.Guards = &Guards{Rules: rules, Served: served, Replaced: was.Replaced, OwnRule: was.OwnRule}
-	c := &combinedRule{rules: d.heldRules()}
+	d.Guards = &Guards{Rules: rules, Folders: was.Folders, Served: served, Replaced: was.Replaced, OwnRule: was.OwnRule}
+	c := &combinedRule{rules: guardRules(d.Guards.all(), isCurrentGuard)}
 	if served != nil {
 		c.served = &Document{
 			ID:       d.ID,
@@ -77,18 +86,20 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 		}
 	}
 	if len(c.rules) > 0 || served != nil {
-		c.rules = append(c.rules, d.access)
+		c.rules = append(c.rules, d.newestAccess())
 		d.Guards.effective = &AccessRule{combined: c}
 	}
 }
 
-// heldRules returns the earlier rules that still apply to the whole document.
+// heldRules returns the document's own earlier rules that still apply to all of it.
 func (d *Document) heldRules() []*AccessRule {
-	return d.guardRules(func(g Guard) bool { return g.Current })
+	return guardRules(d.guards().Rules, isCurrentGuard)
 }
 
-func (d *Document) guardRules(applies func(Guard) bool) (rules []*AccessRule) {
-	for _, g := range d.guards().Rules {
+func isCurrentGuard(g Guard) bool { return g.Current }
+
+func guardRules(guards []Guard, applies func(Guard) bool) (rules []*AccessRule) {
+	for _, g := range guards {
 		if g.rule != nil && applies(g) {
 			rules = append(rules, g.rule)
 		}
@@ -102,7 +113,7 @@ func (d *Document) Access() *AccessRule {
 	if d == nil {
 		return nil
 	}
-	return cmp.Or(d.guards().effective, d.access)
+	return cmp.Or(d.guards().effective, d.bound, d.access)
 }
 
 // AccessAt returns what a reader must pass to see the text of one version.
@@ -118,7 +129,7 @@ func (d *Document) SourceAccess() *AccessRule {
 	if d.Refetch { // the source is still that of the previous version
 		return d.Access()
 	}
-	return d.access
+	return d.newestAccess()
 }
 
 // earlierRules returns the rules that the document had when a version, or any later one, was replaced.
@@ -126,12 +137,12 @@ func (d *Document) earlierRules(version int64) []*AccessRule {
 	if d.isPrivateVersion(version) {
 		return []*AccessRule{nobodyRule()}
 	}
-	return d.guardRules(func(g Guard) bool { return version <= g.Version })
+	return guardRules(d.guards().all(), func(g Guard) bool { return version <= g.Version })
 }
 
 // eventRules is [Document.earlierRules] for the event at a revision.
 func (d *Document) eventRules(revision int64) []*AccessRule {
-	return d.guardRules(func(g Guard) bool { return revision <= g.Revision })
+	return guardRules(d.guards().all(), func(g Guard) bool { return revision <= g.Revision })
 }
 
 // servesOlderText reports whether the searchable text or the stored source predates the newest version.
@@ -152,6 +163,7 @@ func (ac *Access) applyChanged(old, d *Document, e *DocumentAccessChanged, seq i
 			g.Version, g.Revision = old.Live.Version-1, old.Shown-1
 		}
 		rules = releaseGuards(rules, g.Version)
+		d.releaseFolderGuards(g.Version)
 	}
 	if e.Site == "" {
 		d.setOwnRule(ac.differsFromArchive(d))
@@ -216,8 +228,12 @@ func (d *Document) applyDescription(old *Document, e *DocumentUpdated) {
 
 // settleGuards limits the guards to previous versions once the document serves no older text.
 func (d *Document) settleGuards() {
+	if d.State != StateDeleting && !d.servesOlderText() {
+		d.releaseFolderGuards(d.Version)
+	}
+
 	switch g := d.guards(); {
-	case !d.servesOlderText() && (g.Served != nil || slices.ContainsFunc(g.Rules, func(g Guard) bool { return g.Current })):
+	case !d.servesOlderText() && (g.Served != nil || slices.ContainsFunc(g.Rules, isCurrentGuard)):
 		d.setGuards(releaseGuards(g.Rules, d.Version), nil)
 	case g.Served != nil && (d.Live == nil || d.State == StateDeleting):
 		d.setGuards(g.Rules, nil)
@@ -241,6 +257,9 @@ func (ac *Access) restoreGuards(d *Document) {
 		if g.Rule != "" {
 			d.Guards.Rules[i].rule = ac.ensureState().use(&AccessRule{ID: g.Rule}).rule
 		}
+	}
+	for i, g := range d.Guards.Folders {
+		d.Guards.Folders[i].rule = ac.ensureState().use(&AccessRule{ID: g.Rule}).rule
 	}
 	d.setGuards(d.Guards.Rules, d.Guards.Served)
 }

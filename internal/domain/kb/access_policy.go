@@ -2,20 +2,19 @@ package kb
 
 import "slices"
 
-// Policy is the named rules of a knowledge base at one revision. It is immutable.
+// Policy is the named rules and the folder rules of a knowledge base at one revision. It is immutable.
 type Policy struct {
-	// Revision is that of the last event that changed a named rule, or the rule of an existing document.
+	// Revision is that of the last event that changed one of them, or the rule of an existing document.
 	Revision int64
 	named    map[string]*AccessRule
+	folders  []FolderRule // ordered by path
 }
 
 // Resolve returns the lists of a document's rule. It returns nil for nil, and for an unknown reference.
 func (p Policy) Resolve(rule *AccessRule) *AccessRule {
 	switch {
-	case rule.isBound() && rule.Own() == nil: // an export keeps the name of the connector's rule
-		return p.Resolve(rule.Bound.Connector.rule())
 	case rule.isBound():
-		return p.Resolve(p.intersectLists(rule.Own(), rule.Bound.Connector.rule())).within(nil)
+		return p.resolveBound(rule.Bound.parts())
 	case rule != nil && rule.Within != nil:
 		lists := rule.within(nil)
 		for _, id := range rule.Within {
@@ -39,10 +38,22 @@ func (p Policy) Resolve(rule *AccessRule) *AccessRule {
 	return p.Resolve(all)
 }
 
+func (p Policy) resolveBound(parts []*AccessRule) *AccessRule {
+	if len(parts) == 1 { // an export keeps the name of the rule
+		return p.Resolve(parts[0])
+	}
+
+	var all *AccessRule
+	for _, part := range parts {
+		all = p.intersectLists(all, part)
+	}
+	return p.Resolve(all).within(nil)
+}
+
 // Allows reports whether a reader may see the documents that have a rule. A nil rule allows everyone.
 func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
 	if rule.isBound() {
-		return p.Allows(r, rule.Bound.Connector.rule()) && p.Allows(r, rule.Own())
+		return p.Allows(r, rule.Bound.Connector.rule()) && p.Allows(r, rule.Own()) && p.AllowsFolders(r, rule.Bound.folders)
 	}
 	if rule == nil || rule.combined == nil {
 		return rule == nil || r.Passes(p.Resolve(rule))

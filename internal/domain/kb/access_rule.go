@@ -42,7 +42,7 @@ type AccessRule struct {
 	Deny  []string   `json:"deny,omitempty"`
 	// Within has the named rules whose lists an intersection has copied. Readers must also pass their present lists.
 	Within []string `json:"within,omitempty"`
-	// Bound is set for a document of a connector that has a rule. It replaces the lists, which admit nobody.
+	// Bound is set for a document whose connector or folder has a rule. It replaces the lists, which admit nobody.
 	Bound *BoundRules `json:"bound,omitempty"`
 
 	combined *combinedRule // set instead of the other fields in a rule that is derived, and never stored

@@ -10,9 +10,12 @@ import (
 // Widening says who may gain access through a change. It follows from the lists of rules alone, because tokens can
 // state any groups: replacing a group by one of its members counts too.
 type Widening struct {
-	Principals []string // sorted; empty if nobody gains access
+	Principals []string // sorted; those whom a replaced rule excluded
 	Public     bool     // a rule is removed, which also admits public keys
 	Documents  []string // ids of those whose own rule admits more readers
+	Folders    []string // sorted; those whose rules no longer protect a document, because it moves
+
+	Unrestricted string // a folder whose rule is removed
 }
 
 // Widening compares each rule that the events replace with its successor. The events must not be applied yet.
@@ -31,6 +34,12 @@ func (ac *Access) Widening(events []Event) (w Widening) {
 		return compared[pair]
 	}
 
+	// A rule is no loss while another one that applies is as strict.
+	isRedundant := func(rule *AccessRule, folders []FolderRule) bool {
+		return slices.ContainsFunc(folders, func(f FolderRule) bool { return len(policy.Gained(rule, f.Access)) == 0 })
+	}
+
+	moved, newRules := ac.foldersAfter(events), make(map[string]*AccessRule)
 	for _, e := range events {
 		switch e := e.(type) {
 		case *AccessRuleSet:
@@ -38,15 +47,53 @@ func (ac *Access) Widening(events []Event) (w Widening) {
 		case *ConnectorSet:
 			widens(ac.connectors.ruleOf(e.ID), e.Access)
 		case *DocumentAccessChanged:
-			if d := ac.docs.get(e.ID); d != nil && widens(d.access, e.Access) {
+			d := ac.docs.get(e.ID)
+			if d == nil {
+				continue
+			}
+			folders, hasMoved := moved[d.ID]
+			if !hasMoved {
+				folders = d.FolderRules()
+			}
+
+			newRules[d.ID] = e.Access
+			if after := successor(e.Access, folders); !isRedundant(d.access, folders) && widens(d.access, after) {
 				w.Documents = append(w.Documents, d.ID)
-				w.Public = w.Public || e.Access == nil
+				w.Public = w.Public || after == nil
+			}
+		case *FolderRuleSet:
+			// The rule may also cover folders of the same name elsewhere, for which only that of the root remains.
+			after := cmp.Or(e.Access, policy.withFolderRule(e).FolderRule(RootFolder))
+			if widens(policy.FolderRule(e.Folder), after) && e.Access == nil {
+				w.Unrestricted = e.Folder
+			}
+		}
+	}
+
+	for id, folders := range moved {
+		d := ac.docs.get(id)
+		own, isReplaced := newRules[id]
+		if !isReplaced {
+			own = d.access
+		}
+		for _, lost := range lostRules(d.FolderRules(), folders) {
+			if !isRedundant(lost.Access, folders) && len(policy.Gained(lost.Access, own)) > 0 {
+				w.Folders = append(w.Folders, lost.Folder)
 			}
 		}
 	}
 
 	w.Principals = sortedSet(w.Principals)
+	w.Folders = sortedSet(w.Folders)
 	return w
+}
+
+// successor returns a document's new rule. If it has none, the rule of a folder takes its place.
+func successor(rule *AccessRule, folders []FolderRule) *AccessRule {
+	if rule == nil && len(folders) > 0 {
+		return folders[len(folders)-1].Access
+	}
+	return rule
 }
 
 // Gained returns the principals that may pass one rule although they failed its predecessor. A nil rule admits

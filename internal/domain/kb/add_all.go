@@ -122,8 +122,19 @@ func (t *dryRun) apply(events []Event, r AddRequest) error {
 	for _, e := range events {
 		id := Subject(e)
 		before := t.k.Document(id)
+		var members []*Document // which move to another folder with their archive
+		if t.k.Access.hasFolderRules() {
+			members = t.k.Documents.membersOf(id)
+		}
+
 		if err := t.k.Apply(t.k.revision+1, r.Now, e); err != nil {
 			return err
+		}
+
+		for _, member := range members {
+			if now := t.k.Document(member.ID); now.bound != member.bound {
+				t.done = append(t.done, dryRunStep{member, now})
+			}
 		}
 		if id != "" { // an import also creates named rules, which belong to the policy
 			t.done = append(t.done, dryRunStep{before, t.k.Document(id)})

@@ -170,7 +170,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		k.Access.assign(d, e.Access)
 		d.setOwnRule(k.Access.differsFromArchive(d))
 		d.Updated, d.UpdatedSeq = at, seq
-		k.put(nil, d)
+		k.place(nil, d)
 		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.New++ })
 		return nil
 	}
@@ -245,7 +245,7 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 	if to == StateDeleting {
 		d.redact()
 	}
-	k.put(old, d)
+	k.place(old, d)
 	k.Generations.trackOrphans(old, d, at)
 	return nil
 }
@@ -259,7 +259,7 @@ func (k *KB) edit(seq int64, at time.Time, id string, edit func(old, d *Document
 	d := old.clone()
 	edit(old, d)
 	d.touch(seq, at)
-	k.put(old, d)
+	k.place(old, d)
 	return nil
 }
 

@@ -70,8 +70,8 @@ func (ac *Access) bindAddition(d *Document, r AddRequest, events []Event) *Acces
 	return rule
 }
 
-// ResolveConnectorRule checks the rule that a request gives to a connector, and returns what the connector stores.
-func (ac *Access) ResolveConnectorRule(rule *AccessRule) (*AccessRule, error) {
+// ResolveSharedRule checks the rule that a request gives to a connector or a folder, and returns what that stores.
+func (ac *Access) ResolveSharedRule(rule *AccessRule) (*AccessRule, error) {
 	rule, err := ac.resolve(rule)
 	return ac.Policy().flatten(rule), err
 }

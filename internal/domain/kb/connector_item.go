@@ -128,6 +128,10 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 	case stale && (rule != nil || d.hasSourceAccess()):
 		rule = k.Access.Policy().intersect(d.access, rule)
 	}
+	if r.Access == nil {
+		rule = k.Access.keepFolderRules(rule, d, r)
+	}
+
 	update := UpdateRequest{
 		ID:          d.ID,
 		Paths:       []string{"display_name"},
@@ -138,15 +142,20 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 		update.Paths = append(update.Paths, "access")
 	}
 	events, err := k.UpdateDocument(update)
+	attributeToConnector(events, r.Site)
+	return Addition{ID: d.ID, Exists: true, Events: events}, err
+}
+
+// attributeToConnector marks the events of an update as those of a connector's run.
+func attributeToConnector(events []Event, id string) {
 	for _, e := range events {
 		switch e := e.(type) {
 		case *DocumentUpdated:
-			e.Site = r.Site
+			e.Site = id
 		case *DocumentAccessChanged:
-			e.Site = r.Site
+			e.Site = id
 		}
 	}
-	return Addition{ID: d.ID, Exists: true, Events: events}, err
 }
 
 // hasRuleByHand reports whether a connector's document has an access rule that does not come from the connector.

@@ -205,10 +205,12 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 	if name != "" {
 		r.Paths = append(r.Paths, "display_name")
 	}
-	events, err := k.UpdateDocument(r)
-	for _, e := range events {
-		e.(*DocumentUpdated).Site = site
+	if r.Access = k.Access.keepFolderRules(nil, k.Document(id), AddRequest{Origin: address}); r.Access != nil {
+		r.Paths = append(r.Paths, "access")
 	}
+
+	events, err := k.UpdateDocument(r)
+	attributeToConnector(events, site)
 	return events, err
 }
 

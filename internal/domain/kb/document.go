@@ -201,6 +201,7 @@ type Document struct {
 	Edited      bool                     `json:"edited,omitempty"`  // a record's text lacks a change of its name or metadata
 	Derived     []Derived                `json:"derived,omitempty"` // text that services derived from its sources
 	access      *AccessRule              // the rule with the id Rule
+	bound       *AccessRule              // access under the rules of its folders; nil if those have none
 }
 
 // Trace is the trace context for the processing of a version.

@@ -79,7 +79,7 @@ func (d *Document) appendRecord(out []byte) []byte {
 // shape returns the document as [Group.Sample] describes it, but without its access rule.
 func (d *Document) shape(into *scratch) *Document {
 	s := into.decode(d, "")
-	s.Rule, s.access = "", nil
+	s.Rule, s.access, s.bound = "", nil, nil
 	if archive := d.Archive(); archive != "" {
 		s.Origin = MemberOrigin(archive, "")
 	}
@@ -190,6 +190,14 @@ func (c *recordCoder) digest(field *string) {
 		}
 	}
 	c.text(field, "")
+}
+
+// skipDigest reads past a hash without allocating it.
+func (c *recordCoder) skipDigest() {
+	n := c.varint(0)
+	if size := max(n-1, -n); size <= int64(len(c.in)) {
+		c.in = c.in[size:]
+	}
 }
 
 func (c *recordCoder) readText(like string) (text string) {

@@ -81,6 +81,7 @@ type row struct {
 type group struct {
 	shape *Document
 	rule  *AccessRule
+	bound *AccessRule // as in [Document]
 	Totals
 }
 
@@ -247,12 +248,12 @@ func (p *page) joinGroup(d *Document, s *scratch) uint16 {
 				same = other
 			}
 		}
-		if g.shape == same && g.rule == d.access {
+		if g.shape == same && g.rule == d.access && g.bound == d.bound {
 			g.add(d, 1)
 			return uint16(i)
 		}
 	}
-	g := group{shape: same, rule: d.access}
+	g := group{shape: same, rule: d.access, bound: d.bound}
 	g.add(d, 1)
 	if same == nil {
 		g.shape = d.shape(nil)
@@ -270,13 +271,13 @@ func (p *page) document(r row, into *scratch) *Document {
 	}
 	g := &p.groups[r.group]
 	d := into.decode(g.shape, p.record(r))
-	d.Rule, d.access = g.rule.id(), g.rule
+	d.Rule, d.access, d.bound = g.rule.id(), g.rule, g.bound
 	return d
 }
 
 // sample returns [Group.Sample], which may be stored in *into.
 func (g *group) sample(into **Document) *Document {
-	if g.rule == nil {
+	if g.rule == nil && g.bound == nil {
 		return g.shape
 	}
 	if *into == nil {
@@ -284,7 +285,7 @@ func (g *group) sample(into **Document) *Document {
 	}
 	d := *into
 	*d = *g.shape
-	d.Rule, d.access = g.rule.ID, g.rule
+	d.Rule, d.access, d.bound = g.rule.id(), g.rule, g.bound
 	return d
 }
 

@@ -247,6 +247,7 @@ func Events() []Event {
 		&AccessRuleSet{},
 		&AccessRuleDeleted{},
 		&DocumentAccessChanged{},
+		&FolderRuleSet{},
 		&DocumentSynced{},
 		&DocumentDerived{},
 		&DocumentTableDeclared{},

@@ -70,6 +70,7 @@ const (
 	FeatureReplicas
 
 	FeatureTableReadings
+	FeatureFolderRules
 
 	FeatureLiveRestore
 
@@ -155,6 +156,7 @@ var features = [featureCount]struct {
 	},
 
 	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
+	FeatureFolderRules:   {FormatEighth, "access rules of folders, and listing the documents of a folder"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -204,6 +204,8 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Access.applyNamedRule(seq, e.Rule.id(), e.Rule)
 	case *AccessRuleDeleted:
 		k.Access.applyNamedRule(seq, e.ID, nil)
+	case *FolderRuleSet:
+		k.applyFolderRule(seq, e)
 	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
 	case *TableRead:

@@ -310,3 +310,18 @@ func (d *Document) following(was, now Description) Description {
 
 // HasMembers reports whether a document is an archive with members.
 func (ds *Documents) HasMembers(id string) bool { return ds.members[id] > 0 }
+
+// membersOf returns the members of an archive, and those of the archives among them.
+func (ds *Documents) membersOf(id string) (members []*Document) {
+	for queue := []string{id}; len(queue) > 0; queue = queue[1:] {
+		if !ds.HasMembers(queue[0]) {
+			continue
+		}
+		for d := range ds.Where(func(d *Document) bool { return d.Archive() == queue[0] }) {
+			if d.State != StateDeleting && d.ID != id { // imported origins may form a cycle
+				members, queue = append(members, d), append(queue, d.ID)
+			}
+		}
+	}
+	return members
+}

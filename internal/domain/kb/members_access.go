@@ -2,6 +2,7 @@ package kb
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 
 	"granary.dev/granary/internal/domain/apierror"
@@ -85,6 +86,17 @@ func (ac *Access) ClosedArchives() map[string]bool {
 	return ac.archivesWith(func(d *Document) bool {
 		return ac.Hides(d) || filter != nil && !filter(d) || slices.ContainsFunc(ac.earlierOwnRules(d), ac.hidesRule)
 	})
+}
+
+var archiveName = regexp.MustCompile(`(?i)\.(zip|tar|t?gz|t?bz2|t?zst)$`)
+
+// MayHideMembers reports whether an archive is not expanded, and may have files for a folder that the current reader
+// may not see.
+func (ac *Access) MayHideMembers(d *Document) bool {
+	if d.State == StateReady || d.State == StateReadyEmpty || !ac.hidesFolders(ac.Policy().folders) {
+		return false
+	}
+	return ac.docs.HasMembers(d.ID) || archiveName.MatchString(d.Name) || archiveType.MatchString(d.MediaType)
 }
 
 // UnexportableArchives returns the ids of the archives that an export omits: the closed ones, and those that may

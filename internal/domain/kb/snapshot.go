@@ -172,6 +172,9 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	if err == nil {
 		k.redactDeleted()
 	}
+	if err == nil && k.Access.hasFolderRules() {
+		k.bindAll(RootFolder)
+	}
 	return k, err
 }
 

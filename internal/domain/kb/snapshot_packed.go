@@ -99,7 +99,7 @@ func (im image) pack() ([]byte, error) {
 	var rest Document
 	for _, d := range docs {
 		rest, w.out = *d, w.out[:0]
-		rest.access = nil // restored from Rule
+		rest.access, rest.bound = nil, nil // restored from Rule and the rules of folders
 		dates := rest.takeDates()
 		rest.common(&w)
 		dates.write(&w)

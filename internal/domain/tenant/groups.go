@@ -161,6 +161,27 @@ func (t *Tenant) NotInGroup(id string, principals []string) []string {
 	})
 }
 
+// maxTracedMembers is the number of removed members up to which [Tenant.LeftGroups] looks at each.
+const maxTracedMembers = 100
+
+// LeftGroups returns the groups, as principals, that a removed member is no longer in after a change was applied: the
+// group itself and those around it, unless the member is still in them by another way.
+func (t *Tenant) LeftGroups(e *GroupChanged) (left []string) {
+	groupsOf := func(member string) []string {
+		reader, _ := t.Expand([]string{member})
+		return slices.Sorted(slices.Values(slices.Concat(reader.Principals, reader.DeniedAs)))
+	}
+
+	around := groupsOf(kb.GroupPrefix + e.ID)
+	if len(e.Remove) > maxTracedMembers {
+		return around
+	}
+	for _, member := range e.Remove {
+		left = append(left, without(around, groupsOf(member))...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(left)))
+}
+
 // DeleteGroup decides to delete a group. It returns no events for an unknown one.
 func (t *Tenant) DeleteGroup(id string) []kb.Event {
 	if _, exists := t.groups.members[id]; !exists {

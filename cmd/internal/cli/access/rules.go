@@ -147,8 +147,8 @@ func NewExplainAccessCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain-access KB DOC",
 		Short: "Explain why a user can or cannot see a document",
-		Long: `Evaluates the document's access rule for a user, with their groups from the tenant's directory. The
-user also needs a role in the knowledge base, which this command does not check.`,
+		Long: `Evaluates the rules of the document and its folders for a user, with their groups from the tenant's
+directory. The user also needs a role in the knowledge base, which this command does not check.`,
 		Example: "  granary doc explain-access handbook salaries.md --user u17 --group ops",
 		Args:    cmdutil.ExactArgs("KB", "DOC"),
 	}
@@ -172,6 +172,7 @@ user also needs a role in the knowledge base, which this command does not check.
 		return out.Show(res, err, func() {
 			visible := output.YesNo(res.GetVisible())
 			out.Pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},
+				{"folder", res.GetFolder()},
 				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rulePairs(res.GetRule())...))
 		})
 	})

@@ -32,6 +32,9 @@ func (w *Warnings) Printf(format string, args ...any) {
 	}
 }
 
+// Warn prints a warning, unless the server has given the same one.
+func (s *Session) Warn(text string) { s.Transport.warnings.Printf("%s", text) }
+
 // PrintRemoval confirms a revocation or deletion whose response is empty. The server warns of such a call if
 // it matched nothing, and then there is nothing to confirm.
 func (s *Session) PrintRemoval(out *output.Printer, format string, args ...any) {

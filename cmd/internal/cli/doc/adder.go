@@ -33,6 +33,9 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if err := ad.session.CheckRuleSupport(ctx, ad.template.GetAccess()); err != nil {
 		return err
 	}
+	if err := set.checkWithoutOrigin(ctx, ad.session, ad.template); err != nil {
+		return err
+	}
 
 	var waiting *waiter
 	if ad.options.wait {
@@ -44,6 +47,9 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 
 	todo, err := ad.plan(ctx, set)
 	if err != nil {
+		return err
+	}
+	if err := ad.restrictRenamed(ctx, todo.renamed); err != nil {
 		return err
 	}
 	if ad.options.dryRun {
@@ -164,6 +170,7 @@ func (ad *adder) report(ctx context.Context, s step, waiting *waiter, verb strin
 		ad.count(&ad.added)
 	}
 
+	ad.warnIfUnprotected(s, added.document)
 	ad.show.accepted(verb, s.name, added)
 	if waiting != nil {
 		waiting.expect(s.name, added)

@@ -83,6 +83,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
+	folder := cmd.Flags().String("folder", "", "list only the documents in this `folder` and its subfolders")
 	withWarnings := cmd.Flags().Bool("with-warnings", false, "list only documents with warnings, and show those")
 	orderBy := cmd.Flags().String(
 		"sort",
@@ -104,6 +105,13 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 			}
 			req.States = append(req.States, state)
 		}
+		if cmd.Flags().Changed("folder") {
+			var err error
+			if req.Folder, err = s.ResolveFolder(ctx, args[0], *folder); err != nil {
+				return err
+			}
+		}
+
 		all, err := cmdutil.ListAll(ctx, s, s.Docs.ListDocuments, req)
 		if warning := all.GetFilterWarning(); warning != "" { // scripts delete what they list
 			out.Notef("warning: %s", output.OneLine(warning))
@@ -210,6 +218,8 @@ func printDocument(o *output.Printer, d *granaryv1.Document) {
 		{"source", d.GetSourceUrl()},
 		{"archive", resource.DocID(d.GetArchive())},
 		{"sha256", d.GetSha256()},
+		{"folder", d.GetFolder()},
+		{"restricted by", strings.Join(d.GetRestrictedBy(), ", ")},
 		{"access rule", d.GetAccess().GetId()},
 		{"metadata", strings.Join(metadata, ", ")},
 		{"warnings", strings.Join(d.GetWarnings(), "; ")},
@@ -380,7 +390,7 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 	var flags cmdutil.RuleFlags
 	flags.Add(cmd.Flags())
 	none := cmd.Flags().Bool("none", false,
-		"remove the rule, so that everyone who may view the knowledge base sees the document")
+		"remove the document's own rule; those of its folders and its connector still apply")
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {

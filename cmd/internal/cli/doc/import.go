@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/records"
 	"granary.dev/granary/internal/records/importer"
 )
@@ -129,6 +130,11 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 func (im *fileImport) run(ctx context.Context, s *cmdutil.Session, base string) (err error) {
 	if im.Access, err = im.rule.Rule(); err != nil {
 		return err
+	}
+	if im.Access == nil && im.Roles.Access == nil && !im.UpdateMetadata && im.path != "-" {
+		if err := checkStaysRestricted(ctx, s, base, im.path, kb.RootFolder, "imported records are in no folder"); err != nil {
+			return err
+		}
 	}
 
 	im.name = filepath.Base(im.path)

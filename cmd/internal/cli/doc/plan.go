@@ -20,6 +20,8 @@ type step struct {
 	send      bool                // whether to upload: the content is new, or the upload is forced
 	isMoved   bool                // whether a batch has already moved doc
 	isNew     bool                // whether the source is known to have no document
+
+	mayBeSuccessor bool // see [plan.markSuccessors]
 }
 
 // plan lists the changes that bring a knowledge base in sync with local folders.
@@ -27,6 +29,7 @@ type plan struct {
 	steps   []step
 	missing []*granaryv1.Document // documents whose files no longer exist
 	notes   []string              // messages for the user
+	renamed map[string]string     // see [planner.renamedFolders]
 }
 
 // planner compares sources with the documents that were added from the same folders.
@@ -60,6 +63,8 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	}
 	out.missing = slices.DeleteFunc(out.missing, func(d *granaryv1.Document) bool { return moved[d] })
 	out.notes = p.notes
+	out.renamed = p.renamedFolders(out.steps)
+	out.markSuccessors()
 	return out, ctx.Err()
 }
 

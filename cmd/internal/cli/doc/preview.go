@@ -92,6 +92,9 @@ func fillDraft(
 	if err := s.CheckRuleSupport(ctx, template.GetAccess()); err != nil {
 		return err
 	}
+	if err := set.checkWithoutOrigin(ctx, s, template); err != nil {
+		return err
+	}
 
 	failed := 0
 	for _, src := range set.list {

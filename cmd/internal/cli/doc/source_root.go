@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"granary.dev/granary/client/sources"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 // sourceRoot is a local folder that sources are read from.
@@ -23,14 +24,7 @@ type sourceRoot struct {
 
 // newSourceRoot returns the root for dir. Its origin defaults to the folder's path.
 func newSourceRoot(dir, origin string) sourceRoot {
-	if abs, err := filepath.Abs(dir); err == nil {
-		dir = abs
-	}
-	if real, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = real
-	} else if above, err := filepath.EvalSymlinks(filepath.Dir(dir)); err == nil { // dir may have been deleted
-		dir = filepath.Join(above, filepath.Base(dir))
-	}
+	dir = cmdutil.RealPath(dir)
 	if origin == "" {
 		origin = sources.Origin(dir)
 	}

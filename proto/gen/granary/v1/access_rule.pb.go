@@ -1011,7 +1011,9 @@ type ListFoldersRequest struct {
 	// Maximum number of results per page. Default: 50. A page with long rules holds fewer.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page.
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns only the folder itself, without counts. This reads no documents, and so is faster.
+	RulesOnly     bool `protobuf:"varint,6,opt,name=rules_only,json=rulesOnly,proto3" json:"rules_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1079,6 +1081,13 @@ func (x *ListFoldersRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListFoldersRequest) GetRulesOnly() bool {
+	if x != nil {
+		return x.RulesOnly
+	}
+	return false
 }
 
 type ListFoldersResponse struct {
@@ -1273,8 +1282,9 @@ func (*SetFolderAccessRequest_AccessEdit) isSetFolderAccessRequest_Change() {}
 func (*SetFolderAccessRequest_Remove) isSetFolderAccessRequest_Change() {}
 
 type SetFolderAccessResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Folder        *Folder                `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The folder after the change, without its counts.
+	Folder        *Folder `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1401,7 +1411,7 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\n" +
 	"FolderRule\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12.\n" +
-	"\x06access\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\"\x8c\x02\n" +
+	"\x06access\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\"\xab\x02\n" +
 	"\x12ListFoldersRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
 	"\x06folder\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12\x1c\n" +
@@ -1409,7 +1419,9 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\tpage_size\x18\x04 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12(\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tB\t\xbaH\x06r\x04\x18\x80\x80\x02R\tpageToken\"\x97\x01\n" +
+	"page_token\x18\x05 \x01(\tB\t\xbaH\x06r\x04\x18\x80\x80\x02R\tpageToken\x12\x1d\n" +
+	"\n" +
+	"rules_only\x18\x06 \x01(\bR\trulesOnly\"\x97\x01\n" +
 	"\x13ListFoldersResponse\x12,\n" +
 	"\afolders\x18\x01 \x03(\v2\x12.granary.v1.FolderR\afolders\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +

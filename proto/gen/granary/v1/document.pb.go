@@ -3888,6 +3888,8 @@ func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
 // Selects the documents that match all conditions. An empty filter matches every document.
 type DocumentFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// Selects only documents in the folder with this path, and in its subfolders.
+	Folder string `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
 	// This field and name_contains work as in ListDocumentsRequest.
 	States       []DocumentState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
 	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
@@ -3932,6 +3934,13 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DocumentFilter) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
 }
 
 func (x *DocumentFilter) GetStates() []DocumentState {
@@ -5356,8 +5365,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\x94\x03\n" +
-	"\x0eDocumentFilter\x12D\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\xb6\x03\n" +
+	"\x0eDocumentFilter\x12 \n" +
+	"\x06folder\x18\x10 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12D\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
 	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
 	"\rwith_warnings\x18\x05 \x01(\bR\fwithWarnings\x12(\n" +

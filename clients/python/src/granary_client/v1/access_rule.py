@@ -190,6 +190,8 @@ class ListFoldersRequest(Message):
     page_size: int = 0
     # The next_page_token of the previous page.
     page_token: str = ""
+    # Returns only the folder itself, without counts. This reads no documents, and so is faster.
+    rules_only: bool = False
 
 
 class ListFoldersResponse(Message):
@@ -223,4 +225,5 @@ class SetFolderAccessRequest(Message):
 class SetFolderAccessResponse(Message):
     """The response of the method with this name."""
 
+    # The folder after the change, without its counts.
     folder: Folder | None = None

@@ -723,6 +723,8 @@ class BatchDeleteDocumentsResponse(Message):
 class DocumentFilter(Message):
     """Selects the documents that match all conditions. An empty filter matches every document."""
 
+    # Selects only documents in the folder with this path, and in its subfolders.
+    folder: str = ""
     # This field and name_contains work as in ListDocumentsRequest.
     states: list[DocumentState] = []
     name_contains: str = ""

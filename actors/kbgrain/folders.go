@@ -1,0 +1,154 @@
+package kbgrain
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbread"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func listFolders(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	var l *kbread.Lister
+	g.asCaller(m, func() { l = newLister(g) })
+	rules := kbread.NewFolderRules(g.kb, g.readerOf(m.GetHeader()))
+
+	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		page, err := l.ListFolders(ctx, rules, m.GetListFolders())
+		if err != nil {
+			return wire.ErrorReply(err), nil
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Folders{Folders: page}}, nil
+	})
+}
+
+func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetSetFolderAccess()
+	if !g.cfg.Allows(kb.FeatureFolderRules) {
+		return decision{}, kb.UpgradeUnfinished()
+	}
+	if err := g.kb.Exists(); err != nil {
+		return decision{}, err
+	}
+	folder, err := kb.ParseFolder("folder", r.GetFolder())
+	if err != nil {
+		return decision{}, err
+	}
+
+	d := decision{reply: func() *nodev1.KnowledgeBaseReply {
+		described := kbread.NewFolderRules(g.kb, nil).Describe(folder)
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Folder{Folder: described}}
+	}}
+	if id, isTop := kb.ConnectorOfFolder(folder); isTop {
+		return setConnectorFolderRule(g, m, id, d)
+	}
+
+	old := g.kb.Access.Policy().FolderRule(folder)
+	rule, warnings, err := requestedFolderRule(&g.base, r, old)
+	if err != nil {
+		return decision{}, err
+	}
+	d.warnAll(warnings)
+
+	switch {
+	case old == nil && rule == nil:
+		d.warn("Nothing was removed: the folder %q has no rule of its own.", folder)
+	case old == nil && folder != kb.RootFolder:
+		d.warnAll(describeCoverage(g.kb, folder))
+	}
+	d.events, err = g.kb.Access.SetFolderRule(folder, rule)
+	return d, err
+}
+
+// setConnectorFolderRule completes a decision about the top folder of a connector, whose rule is the connector's own.
+func setConnectorFolderRule(g *kbGrain, m *nodev1.KnowledgeBaseCall, id string, d decision) (decision, error) {
+	s, err := g.kb.Connectors.Find(id)
+	if err != nil {
+		return decision{}, err
+	}
+	rule, warnings, err := requestedFolderRule(&g.base, m.GetSetFolderAccess(), s.Access)
+	if err != nil {
+		return decision{}, err
+	}
+	d.warnAll(warnings)
+
+	changed := *s
+	if changed.Access, err = g.kb.Access.ResolveSharedRule(rule); err != nil {
+		return decision{}, err
+	}
+	if d.events, err = g.kb.Connectors.Update(changed); err != nil {
+		return decision{}, err
+	}
+	return g.work.sites.restrict(d, m.GetHeader().GetPrincipal()), nil
+}
+
+// requestedFolderRule returns the rule that a request puts in the place of old. Both may be nil.
+func requestedFolderRule(
+	b *base,
+	r *granaryv1.SetFolderAccessRequest,
+	old *kb.AccessRule,
+) (rule *kb.AccessRule, warnings []string, err error) {
+	if edit := r.GetAccessEdit(); edit != nil {
+		return warnIfClosed(wire.RuleEditOf(b.cfg.Format(), edit).Apply(pathAccessEdit, old))
+	}
+
+	rule, err = wire.AccessRuleOf(b.cfg.Format(), pathAccess, r.GetAccess())
+	return rule, nil, err
+}
+
+// describeCoverage warns if the first rule of a folder covers no document, as after a typo, or also covers those in
+// other places.
+func describeCoverage(k *kb.KB, restricted string) []string {
+	covered := k.Documents.CoveredFolders(restricted)
+	if len(covered) == 0 {
+		return []string{fmt.Sprintf("The folder %q has no documents yet. The rule applies to those that are added to it.",
+			restricted)}
+	}
+
+	maps.DeleteFunc(covered, func(folder string, _ bool) bool { return kb.IsInFolder(folder, restricted) })
+	if len(covered) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The rule also covers %s, because an uploaded folder and one on a disk may be the same.",
+		nameSome(slices.Sorted(maps.Keys(covered))))}
+}
+
+// describeUnprotectedFolders warns of files that arrive unrestricted among restricted ones.
+func describeUnprotectedFolders(b *base, m *nodev1.KnowledgeBaseCall, events []kb.Event) (warnings []string) {
+	if b.kb.Importing() { // an import repeats what its source has
+		return nil
+	}
+
+	var folders []string
+	b.asCaller(m, func() { folders = b.kb.Access.UnprotectedFolders(events) })
+	for _, folder := range folders[:min(len(folders), maxNamed)] {
+		warnings = append(warnings, kb.UnprotectedFolderWarning(b.kb.ID(), folder))
+	}
+	return warnings
+}
+
+// describeFolderDecision completes the explanation for a document in a restricted folder.
+func describeFolderDecision(p kb.Policy, reader *kb.Reader, d *kb.Document, explanation string) string {
+	subject := func(r kb.FolderRule) string {
+		if r.Folder == kb.RootFolder {
+			return "the whole knowledge base"
+		}
+		return fmt.Sprintf("the folder %q", r.Folder)
+	}
+
+	for _, r := range d.FolderRules() {
+		if !p.Allows(reader, r.Access) {
+			reason := describeDecision(matchRule(reader, p.Resolve(r.Access)))
+			return fmt.Sprintf("The rule of %s excludes the user. %s", subject(r), reason)
+		}
+		explanation += fmt.Sprintf(" The user passes the rule of %s.", subject(r))
+	}
+	return explanation
+}

@@ -1,0 +1,52 @@
+package restore
+
+import (
+	"context"
+	"net/url"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A folder that was restricted or narrowed since the backup stays so, also for the files that it gets later.
+
+func folderName(knowledgeBase, folder string) string {
+	return wire.KBName(knowledgeBase) + "/folders/" + url.PathEscape(folder)
+}
+
+// compareFolder is compare for the rule that a folder has in the newer state.
+func (c *ruleComparison) compareFolder(now kb.FolderRule) *lostReaders {
+	return c.compare(c.restoredPolicy.FolderRule(now.Folder), now.Access)
+}
+
+// keepFolderRules narrows the folders of the copy as in the present knowledge base.
+func (c *copier) keepFolderRules(rules *ruleComparison) error {
+	for _, now := range rules.newerPolicy.FolderRules() {
+		rule := c.chooseRule(folderName(c.from.ID, now.Folder)+accessSuffix, rules.compareFolder(now))
+		if rule == nil {
+			continue
+		}
+		if err := c.add(c.origin(), &kb.FolderRuleSet{Folder: now.Folder, Access: rule}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replayFolderRules narrows the folders as in a newer backup.
+func (r replayer) replayFolderRules(ctx context.Context, rules *ruleComparison) {
+	id := rules.restored.ID()
+	for _, now := range rules.newerPolicy.FolderRules() {
+		setRule := func(_ string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {
+			lists := wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny})
+			set := &granaryv1.SetFolderAccessRequest{
+				Folder: now.Folder,
+				Change: &granaryv1.SetFolderAccessRequest_Access{Access: lists},
+			}
+			return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetFolderAccess{SetFolderAccess: set}}
+		}
+		r.replayRule(ctx, id, folderName(id, now.Folder), rules.compareFolder(now), setRule)
+	}
+}

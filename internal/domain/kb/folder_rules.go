@@ -1,0 +1,165 @@
+package kb
+
+import (
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
+
+// Limits of the folder rules of one knowledge base.
+const (
+	MaxFolderRules     = 1000
+	maxFolderRuleBytes = 1 << 20 // of all paths and principals, which an export sends in one message
+)
+
+// FolderRule is the access rule of a folder.
+type FolderRule struct {
+	Folder string      `json:"folder"`
+	Access *AccessRule `json:"access,omitempty"`
+}
+
+// FolderRuleSet gives a folder another rule, or none. It is the only event, however many documents the folder has.
+type FolderRuleSet FolderRule
+
+// Type implements Event.
+func (*FolderRuleSet) Type() string { return "folder.access_changed" }
+
+// FolderRules returns the rules of all folders, ordered by path. The caller must not modify the result.
+func (p Policy) FolderRules() []FolderRule { return p.folders }
+
+// FolderRule returns a folder's own rule, or nil.
+func (p Policy) FolderRule(folder string) *AccessRule {
+	if at, found := p.findFolder(folder); found {
+		return p.folders[at].Access
+	}
+	return nil
+}
+
+func (p Policy) findFolder(folder string) (at int, found bool) {
+	return slices.BinarySearchFunc(p.folders, folder, func(r FolderRule, path string) int {
+		return strings.Compare(r.Folder, path)
+	})
+}
+
+// Covering returns the rules that apply to the documents in a folder, ordered by path.
+func (p Policy) Covering(folder string) (rules []FolderRule) {
+	for _, r := range p.folders {
+		if FolderCovers(r.Folder, folder) {
+			rules = append(rules, r)
+		}
+	}
+	return rules
+}
+
+// AllowsFolders reports whether a reader passes all of some folders' rules.
+func (p Policy) AllowsFolders(r *Reader, rules []FolderRule) bool {
+	return !slices.ContainsFunc(rules, func(f FolderRule) bool { return !p.Allows(r, f.Access) })
+}
+
+// AllowsDraft reports whether a reader will see the document that a draft's source becomes.
+func (p Policy) AllowsDraft(r *Reader, s *DraftSource) bool {
+	d := Document{Origin: s.Origin, Name: s.Name, MediaType: s.MediaType}
+	if d.Origin == "" {
+		d.Origin = s.Source.URL
+	}
+	return p.Allows(r, s.Access) && p.AllowsFolders(r, p.Covering(d.directory().folder()))
+}
+
+// withFolderRule returns the policy after an event. It copies the list, which searches may be reading.
+func (p Policy) withFolderRule(e *FolderRuleSet) Policy {
+	at, found := p.findFolder(e.Folder)
+	p.folders = slices.Clone(p.folders)
+	if found {
+		p.folders = slices.Delete(p.folders, at, at+1)
+	}
+	if e.Access != nil {
+		p.folders = slices.Insert(p.folders, at, FolderRule(*e))
+	}
+	return p
+}
+
+// SetFolderRule decides to give a folder a rule. nil removes its rule. It returns no events if nothing changes.
+func (ac *Access) SetFolderRule(folder string, rule *AccessRule) ([]Event, error) {
+	if err := ac.owner.Exists(); err != nil {
+		return nil, err
+	}
+	rule, err := ac.ResolveSharedRule(rule)
+	if err != nil || rule.id() == ac.Policy().FolderRule(folder).id() {
+		return nil, err
+	}
+
+	e := &FolderRuleSet{Folder: folder, Access: rule}
+	if err := ac.Policy().withFolderRule(e).checkFolderLimits(); err != nil {
+		return nil, err
+	}
+	if rule != nil {
+		if err := ac.checkNoTenantFiles(folder); err != nil {
+			return nil, err
+		}
+	}
+	return []Event{e}, nil
+}
+
+// ImportFolderRules decides the folder rules of a new knowledge base. Named rules come with their lists.
+func ImportFolderRules(rules []FolderRule) (events []Event, err error) {
+	var policy Policy
+	for _, r := range rules {
+		if _, isConnector := ConnectorOfFolder(r.Folder); isConnector || r.Access == nil || r.Access.isReference() {
+			return nil, apierror.InvalidField("folder_rules", "must each have a folder and an allow list")
+		}
+		if !r.Access.IsInline() {
+			events = append(events, &AccessRuleSet{Rule: r.Access})
+			r.Access = &AccessRule{ID: r.Access.ID}
+		}
+
+		e := new(FolderRuleSet(r))
+		policy, events = policy.withFolderRule(e), append(events, e)
+		if err := policy.checkFolderLimits(); err != nil {
+			return nil, err
+		}
+	}
+	return events, nil
+}
+
+func (p Policy) checkFolderLimits() error {
+	bytes := 0
+	for _, r := range p.folders {
+		bytes += len(r.Folder) + r.Access.Size()
+	}
+	if len(p.folders) <= MaxFolderRules && bytes <= maxFolderRuleBytes {
+		return nil
+	}
+
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+		"a knowledge base can have at most %d folder rules, of %d MiB together; restrict parent folders, and use groups",
+		MaxFolderRules, maxFolderRuleBytes>>20)
+}
+
+// checkNoTenantFiles refuses to restrict a folder with a document whose bytes the whole tenant can download.
+func (ac *Access) checkNoTenantFiles(folder string) error {
+	for d := range ac.docs.Where(ac.isFromTenantFile) {
+		if d.State != StateDeleting && FolderCovers(folder, ac.docs.FolderOf(d)) {
+			return apierror.InvalidField("folder", "has the document "+d.ID+", which was created from a file that all "+
+				"viewers of the tenant can download; delete the file, and upload its content as a document instead")
+		}
+	}
+	return nil
+}
+
+func (ac *Access) isFromTenantFile(d *Document) bool {
+	archive := ac.docs.get(d.Archive())
+	return d.Source.File != "" || archive != nil && archive.Source.File != ""
+}
+
+// checkUnusedByFolders refuses to delete a named rule that a folder has.
+func (p Policy) checkUnusedByFolders(id string) error {
+	for _, r := range p.folders {
+		if r.Access.ID == id {
+			return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAccessRuleInUse,
+				"the folder %q has the access rule %q; give it another rule first", r.Folder, id).
+				With("access_rule", id)
+		}
+	}
+	return nil
+}
