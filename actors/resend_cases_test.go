@@ -130,6 +130,11 @@ var resendCases = []resendCase{
 	// Access rules
 	{
 		before:  []string{createKBText},
+		write:   `kb.set_folder_access {folder: "hr" access {allow {principals: "everyone"}}}`,
+		between: []string{`kb.set_folder_access {folder: "hr" access {allow {principals: "user:ada"}}}`},
+	},
+	{
+		before:  []string{createKBText},
 		write:   setRuleText,
 		between: []string{`kb.set_access_rule {rule {id: "staff" allow {principals: "user:ada"}}}`},
 	},

@@ -80,7 +80,7 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 	inPlace := []string{
 		"Acknowledge", "Adopt", "Check", "ControlRebuild", "Drain", "Finish", "Invalidate", "Promote",
 		"Rebalance", "Recount", "Relocate", "Resend", "Resume", "RollBack", "Rotate", "SetAccessRule",
-		"SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
+		"SetFolderAccess", "SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
 		"AcceptInvitation", "ChangePassword", "ChangeSecondFactor", "Link", "PrepareSecondFactor", "SignIn",
 		"DecideAuthorization", "Declare", "IssueAppTokens", "SetIdentityProvider", "Rename", "Begin", "Relink",
 		"PutScim", // it also deactivates

@@ -185,6 +185,8 @@ func unaryMethods(t *testing.T) map[string]string {
 		"CreateScopedToken": `{"scope":{"knowledgeBases":["handbook"]}}`,
 
 		"SetAccessRule":      `{"knowledgeBase":"handbook","rule":{"id":"ops","allow":[{"principals":["group:ops"]}]}}`,
+		"ListFolders":        `{"knowledgeBase":"handbook"}`,
+		"SetFolderAccess":    `{"knowledgeBase":"handbook","folder":"hr","remove":true}`,
 		"ListAccessRules":    `{"knowledgeBase":"handbook"}`,
 		"GetAccessRule":      `{"knowledgeBase":"handbook","id":"ops"}`,
 		"DeleteAccessRule":   `{"knowledgeBase":"handbook","id":"ops"}`,
@@ -366,6 +368,7 @@ func TestRoles_B1(t *testing.T) {
 		"PreviewConnector":        true,
 		"SetAccessRule":           true,
 		"GetAccessRule":           true,
+		"SetFolderAccess":         true,
 		"ListAccessRules":         true,
 		"DeleteAccessRule":        true,
 		"ExplainAccess":           true,

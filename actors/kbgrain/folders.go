@@ -108,15 +108,14 @@ func requestedFolderRule(
 func describeCoverage(k *kb.KB, restricted string) []string {
 	covered := k.Documents.CoveredFolders(restricted)
 	if len(covered) == 0 {
-		return []string{fmt.Sprintf("The folder %q has no documents yet. The rule applies to those that are added to it.",
-			restricted)}
+		return []string{kb.EmptyFolderWarning(restricted)}
 	}
 
 	maps.DeleteFunc(covered, func(folder string, _ bool) bool { return kb.IsInFolder(folder, restricted) })
 	if len(covered) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The rule also covers %s, because an uploaded folder and one on a disk may be the same.",
+	return []string{fmt.Sprintf("The rule also covers %s, which may be the same folder under another path.",
 		nameSome(slices.Sorted(maps.Keys(covered))))}
 }
 

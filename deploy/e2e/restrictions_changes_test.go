@@ -77,6 +77,10 @@ var changeRoutes = []changeRoute{
 		viaRPC("AccessRuleService/SetAccessRule", `"knowledgeBase": "{kb}", "rule": {rule}`)).after(sharedRule...),
 	changing(viaCLI("rule set", "{kb} shared {rule}")).after(sharedRule...),
 
+	// Folders.
+	changing(restrictWholeKB).after(addOpenDocument),
+	changing(viaCLI("folder set-access", "{kb} connector://source {rule}")).after(openSource...),
+
 	// Websites and connectors.
 	changing(viaRPC("ConnectorService/UpdateConnector", `"updateMask": "access",
 		"connector": {"name": "knowledgeBases/{kb}/connectors/source", "access": {rule}}`)).after(openSource...),
@@ -145,6 +149,7 @@ type editRoute struct {
 
 var editRoutes = []editRoute{
 	{sequence{addOpenDocument}, "doc set-access", "pay"},
+	{sequence{addOpenDocument}, "folder set-access", "/"},
 	{sharedRule, "rule set", "shared"},
 	{openSource, "connector update", "source"},
 	{openSource, "site update", "source"},

@@ -107,6 +107,11 @@ var inboundRoutes = []sequence{
 	},
 	{nameTheLists(""), viaCLI("rule set", "{kb} shared {rule}"), addWithNamedRule, ingested},
 
+	// Folders. The other routes are also taken under a folder's rule.
+	{addOpenDocument, ingested, restrictWholeKB},
+	{viaCLI("folder set-access", "{kb} ./folder {rule}"), viaCLI("sync", "{kb} folder"), ingested},
+	{addOpenSource, syncSource, ingested, viaCLI("folder set-access", "{kb} {site} {rule}")},
+
 	// Websites and connectors.
 	restrictedSource,
 	laterRestrictedSource,

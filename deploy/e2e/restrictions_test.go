@@ -26,6 +26,9 @@ func TestARestrictionIsAppliedOrRefusedOnEveryRoute_M7(t *testing.T) {
 
 	for _, route := range inboundRoutes {
 		t.Run("in/"+route.name(), func(t *testing.T) { env.checkInbound(t, route, nil) })
+		if fitsUnderFolderRule(route) {
+			t.Run("folder/"+route.name(), func(t *testing.T) { env.checkUnderFolderRule(t, route) })
+		}
 	}
 
 	for _, route := range changeRoutes {

@@ -206,6 +206,13 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetAccessRule": one(func(m *matrix) proto.Message {
 		return &granaryv1.GetAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}
 	}),
+	"ListFolders": one(func(m *matrix) proto.Message {
+		return &granaryv1.ListFoldersRequest{KnowledgeBase: m.kb, Recursive: true}
+	}),
+	"SetFolderAccess": one(func(m *matrix) proto.Message {
+		remove := &granaryv1.SetFolderAccessRequest_Remove{Remove: true}
+		return &granaryv1.SetFolderAccessRequest{KnowledgeBase: m.kb, Folder: "hr", Change: remove}
+	}),
 	"ListAccessRules": one(
 		func(m *matrix) proto.Message { return &granaryv1.ListAccessRulesRequest{KnowledgeBase: m.kb} },
 	),

@@ -137,6 +137,7 @@ func (pair *tenantPair) checkAdminSeesHidden() {
 				"ListTables",
 				"QueryTables",
 				"ListDocuments",
+				"ListFolders",
 				"GetDocumentText",
 				"ListChunks",
 				"DownloadDocument",

@@ -11,7 +11,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_INV17_INV18(t *testing.T) {
+func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_M10_INV17_INV18(t *testing.T) {
 	t.Parallel()
 	ctx, c := t.Context(), nodetest.StartCluster(t, pg.Database(t), 2)
 	owner, other := c.Nodes[0], c.Nodes[1]
@@ -83,6 +83,15 @@ func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_INV17_INV18(t *testing.T
 	wantOnReplica("deleted", "open")
 
 	ok(owner.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: name("deleted")}))(t)
+	wantOnReplica("open")
+
+	for _, user := range []string{"user:bob", "user:ada"} {
+		change := &v1.SetFolderAccessRequest_Access{Access: namedRule("", user)}
+		ok(owner.Rules.SetFolderAccess(ctx, &v1.SetFolderAccessRequest{KnowledgeBase: kb, Folder: "/", Change: change}))(t)
+		if user == "user:bob" {
+			wantOnReplica()
+		}
+	}
 	wantOnReplica("open")
 
 	strict := &v1.Config{Retrieval: &v1.RetrievalConfig{MinScore: new(1.0)}}

@@ -74,6 +74,7 @@ func newTestEnv(t *testing.T, s *server, seed int, ownVectors bool) *testEnv {
 		config.Embedding = &granaryv1.EmbeddingConfig{Model: new(externalModel)}
 	}
 	env.named = &rule{id: "shared", allow: []string{"group:hr"}}
+	env.folderRules = folderRules{}
 	s.CreateKB(t, env.kb) // of another tenant, whose text nobody here may get
 	s.AddText(t, env.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
 	env.connect()
@@ -242,6 +243,7 @@ func (env *testEnv) settle() {
 			continue
 		}
 		d := env.identify(listed)
+		env.place(d, listed.GetFolder())
 		if d.name != listed.GetName() || d.revision != listed.GetRevision() {
 			env.changed = append(env.changed, d)
 		}

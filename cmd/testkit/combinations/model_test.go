@@ -2,6 +2,7 @@ package combinations
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 
@@ -169,6 +170,9 @@ type text struct {
 	held []policy
 	// narrowed has the rules by which a backup's restore may have narrowed this version. They return with it.
 	narrowed policy
+
+	wasCurrent bool
+	folders    policy // the folder rules that it has had as a previous version; readers must pass all
 }
 
 // markerPattern matches markers, which are words that no stemmer changes.
@@ -179,7 +183,8 @@ func (t *text) content() string { return "The dossier " + t.marker + " is filed.
 
 // may reports whether the reader may get the text. The document's guard also governs its previous versions.
 func (t *text) may(who *reader) bool {
-	return !t.erased && t.guard.may(who) && (t.doc == nil || t.doc.may(who)) &&
+	return !t.erased && t.guard.may(who) && (t.doc == nil || t.doc.may(who) && t.doc.folders.must(who)) &&
+		t.folders.must(who) &&
 		!slices.ContainsFunc(t.held, func(p policy) bool { return !p.may(who) })
 }
 
@@ -191,7 +196,9 @@ func (t *text) widenHeld(rules ...*rule) {
 	}
 }
 
-func (t *text) must(who *reader) bool { return t.guard.must(who) && t.doc.must(who) }
+func (t *text) must(who *reader) bool {
+	return t.guard.must(who) && t.doc.must(who) && t.doc.pastFolders.must(who)
+}
 
 // document is a plain document, an archive, a member of one, or a connector's file.
 type document struct {
@@ -205,6 +212,9 @@ type document struct {
 	version  int64
 	revision int64
 	current  *text // searchable; nil for an archive
+
+	folders     policy // the rules of its folders; readers must pass all
+	pastFolders policy // all that it has had, which a restore, an import or a connector may have made its own
 }
 
 type kind string
@@ -224,6 +234,8 @@ type model struct {
 	docs  []*document
 	texts []*text
 	named *rule
+
+	folderRules folderRules
 }
 
 func (m *model) find(k kind, key string) *document {
@@ -270,6 +282,9 @@ func (m *model) setRule(d *document, r *rule) {
 	d.access = policy{r}
 	for _, t := range m.textsOf(d) {
 		t.widenHeld(r)
+		if t.copied { // it may have been restored
+			t.folders = nil
+		}
 		if t.access = t.access.or(r); t == d.current && !t.copied {
 			t.access = d.access
 		}
@@ -299,6 +314,7 @@ func (m *model) erase(d *document) {
 func (m *model) snapshot() (restore func(keepRevoked bool)) {
 	docs, texts, named := map[*document]document{}, map[*text]text{}, *m.named
 	order := slices.Clone(m.docs)
+	folders := maps.Clone(m.folderRules)
 	for _, d := range m.docs {
 		docs[d] = *d
 	}
@@ -306,6 +322,7 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		texts[t] = *t
 	}
 	return func(keepRevoked bool) {
+		m.folderRules = m.folderRules.restoredTo(folders, keepRevoked)
 		if keepRevoked {
 			named.also = named.also.or(policy{m.named}.frozen()...)
 		}
@@ -332,13 +349,16 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 					saved.held, saved.label = append(slices.Clip(saved.held), kept), t.label
 				}
 				t.guard, t.held = saved.guard, saved.held
+				t.folders, t.wasCurrent = saved.folders, saved.wasCurrent
 			} else if t.doc != nil {
 				t.erased = true
 			}
 		}
 		m.docs = slices.DeleteFunc(order, func(d *document) bool { return !slices.Contains(m.docs, d) })
 		for _, d := range m.docs {
+			past := d.pastFolders
 			*d = docs[d]
+			d.pastFolders = past
 			if keepRevoked && slices.Contains(d.access, m.named) { // an intersection copies the narrowed lists
 				present[d] = present[d].or(policy{&named}.frozen()...)
 			}

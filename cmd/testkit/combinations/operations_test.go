@@ -39,6 +39,9 @@ var operations = []operation{
 	{"change group", 1, nil, (*testEnv).changeGroup},
 	{"remove and invite a colleague", 1, nil, (*testEnv).replaceColleague},
 
+	{"folder: set rule", 5, (*testEnv).usesRules, (*testEnv).changeFolderRule},
+	{"folder: move", 5, has(plain), (*testEnv).moveToAnyFolder},
+
 	{"archive: add", 4, nil, (*testEnv).addArchive},
 	{"archive: set rule", 1, canRestrict(archive), func(env *testEnv) { env.changeRule(archive) }},
 	{"archive: set metadata", 1, (*testEnv).hasUploadedArchive, (*testEnv).changeArchiveMetadata},

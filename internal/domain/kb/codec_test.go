@@ -125,6 +125,7 @@ func samples() []kb.Event {
 			RunResult: kb.RunResult{Unchanged: 1, Failed: 2, Forbidden: 3, Error: &cause, Notes: []string{"n"},
 				Failures: []kb.PageFailure{{Address: "https://example.com/a", Reason: "R", Message: "m"}}},
 		},
+		&kb.FolderRuleSet{Folder: "hr", Access: &kb.AccessRule{ID: "staff"}},
 		&kb.TableRead{Batch: "t.xlsx", Reading: kb.TableReading{
 			Header:   "0badcafe",
 			IDFields: []string{"sku"},

@@ -169,16 +169,23 @@ func IsInFolder(folder, outer string) bool {
 	return outer == RootFolder || ok && (rest == "" || rest[0] == '/' && !strings.HasPrefix(rest, "//"))
 }
 
-// FolderCovers reports whether the rule of one folder applies to another. It applies to subfolders. And since a browser
-// does not tell where an uploaded folder is, hr and /home/ann/hr may be the same, so the rule of each covers the other.
+// isInFolderFold is [IsInFolder] in any letter case.
+func isInFolderFold(folder, outer string) bool {
+	start := folder[:min(len(folder), len(outer))]
+	return outer == RootFolder || strings.EqualFold(start, outer) && IsInFolder(folder, start)
+}
+
+// FolderCovers reports whether the rule of one folder applies to another: to its subfolders, and to those that may be
+// the same. Windows and macOS ignore letter case. And a browser does not tell where an uploaded folder is, so the rules
+// of hr and /home/ann/hr cover each other.
 func FolderCovers(restricted, folder string) bool {
 	switch {
-	case IsInFolder(folder, restricted):
+	case isInFolderFold(folder, restricted):
 		return true
 	case isRelativeFolder(folder):
-		return hasTail(restricted, func(tail string) bool { return IsInFolder(folder, tail) })
+		return hasTail(restricted, func(tail string) bool { return isInFolderFold(folder, tail) })
 	case isRelativeFolder(restricted):
-		return hasTail(folder, func(tail string) bool { return IsInFolder(tail, restricted) })
+		return hasTail(folder, func(tail string) bool { return isInFolderFold(tail, restricted) })
 	}
 	return false
 }
@@ -245,10 +252,17 @@ func (v View) FolderFinder() func(*Document) string {
 // byFolder returns a function of documents that computes its value once for each directory.
 func byFolder[T any](v View, compute func(folder string) T) func(*Document) T {
 	known := make(map[directory]T)
+	var last directory
+	var value T
 	return func(d *Document) T {
 		dir := d.directory()
-		value, isKnown := known[dir]
-		if !isKnown {
+		if dir == last && len(known) > 0 { // the files of a folder are usually added together
+			return value
+		}
+		last = dir
+
+		var isKnown bool
+		if value, isKnown = known[dir]; !isKnown {
 			value = compute(folderOf(dir, v.Get))
 			known[dir] = value
 		}

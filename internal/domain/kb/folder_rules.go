@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -162,4 +163,9 @@ func (p Policy) checkUnusedByFolders(id string) error {
 		}
 	}
 	return nil
+}
+
+// EmptyFolderWarning is for the first rule of a folder without documents, whose path may be mistyped.
+func EmptyFolderWarning(folder string) string {
+	return fmt.Sprintf("The folder %q has no documents yet. The rule applies to those that are added to it.", folder)
 }

@@ -160,6 +160,7 @@ func (ac *Access) isCopyFromRestrictedFolder(d *Document) bool {
 // UnprotectedFolderWarning is the same text for all files of a folder, so that a client shows it once.
 func UnprotectedFolderWarning(knowledgeBase, folder string) string {
 	return fmt.Sprintf("New files in the folder %q are unrestricted, although related files have an access rule. "+
-		"To cover present and future files, restrict the folder: granary folder set-access %s '%s' --allow PRINCIPAL",
+		"To cover present and future files, restrict the folder in the console, or run: "+
+		"granary folder set-access %s '%s' --allow PRINCIPAL",
 		folder, knowledgeBase, strings.ReplaceAll(folder, "'", `'\''`))
 }

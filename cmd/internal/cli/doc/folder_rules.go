@@ -163,6 +163,8 @@ func (ad *adder) copyFolderRule(ctx context.Context, from, to string) error {
 	if ad.options.dryRun {
 		return nil
 	}
+
+	s.ExpectWarning(kb.EmptyFolderWarning(to))
 	_, err = cmdutil.CallWithRetry(ctx, s, s.Rules.SetFolderAccess, &granaryv1.SetFolderAccessRequest{
 		KnowledgeBase: ad.kb,
 		Folder:        to,
