@@ -58,7 +58,15 @@ export default defineConfig({
     license: { fileName: "licences.json" },
     rolldownOptions: {
       checks: { moduleLevelDirective: false, pluginTimings: false },
-      output: { codeSplitting: { groups: [{ name: "frame", tags: ["$initial"] }] } },
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: "frame", tags: ["$initial"] },
+            // Most screens use these, and each is smaller than the headers of a response of its own.
+            { name: "hooks", test: /use-merged-ref|use-window-event|src\/ui\/(forms|urlParams)\.ts/ },
+          ],
+        },
+      },
     },
   },
 });

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { dirname } from "node:path";
 import type { Page } from "@playwright/test";
 import { type Caller, checkAppearance, duringOutage, expect, markup, Server, tabTo, test } from "./harness";
+import { drop, write } from "./harness/files";
 
 const address = "/kbs/notes/documents";
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
@@ -22,28 +22,11 @@ async function act(page: Page, action: string): Promise<void> {
   await page.getByRole("dialog").getByRole("button", { name: action }).click();
 }
 
-/** Drops files from the disk, as a file manager does. */
-async function drop(page: Page, ...files: string[]): Promise<void> {
-  const browser = await page.context().newCDPSession(page);
-  for (const type of ["dragEnter", "dragOver", "drop"] as const) {
-    await browser.send("Input.dispatchDragEvent", {
-      type,
-      x: 600,
-      y: 240,
-      data: { items: [], files, dragOperationsMask: 1 },
-    });
-  }
-}
-
 test("J1: folders are dropped, updated and kept apart, and a large file arrives whole @long", async ({
   page,
   open,
   admin,
 }, info) => {
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(info.outputPath(path)), { recursive: true });
-    writeFileSync(info.outputPath(path), text);
-  };
   for (const path of ["a/keys.md", "a/docs/tea.md", "a/.git/config", "a/logo.png", "b/keys.md"]) {
     write(path, `This is ${path}.`);
   }

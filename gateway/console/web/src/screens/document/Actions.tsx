@@ -10,7 +10,10 @@ import { ErrorAlert } from "../../ui/QueryResult";
 import { saveFile } from "../../ui/saveFile";
 import { useUrlParams } from "../../ui/urlParams";
 import { isPendingState } from "../documents/filter";
+import { isUploadedFile } from "../documents/placement/namesakes";
 import { DeleteDialog } from "./DeleteDialog";
+import { MoveDialog } from "./MoveDialog";
+import { ReplaceDialog } from "./ReplaceDialog";
 import { downloadSource } from "./source";
 
 const { cancelDocument, getDocument, reprocessDocument } = DocumentService.method;
@@ -27,12 +30,23 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
   const reprocess = useCallMutation(reprocessDocument, getDocument);
   const [turn, turnLabel] = isPendingState(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];
   const close = (): void => change({ dialog: undefined }, { replace: true });
+  const mayChangeFile = mayEdit && isUploadedFile(document);
   return (
     <>
       {document.sha256 && (
         <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
           Download
         </Button>
+      )}
+      {mayChangeFile && (
+        <>
+          <Button variant="default" onClick={() => change({ dialog: "replace" })}>
+            Replace file
+          </Button>
+          <Button variant="default" onClick={() => change({ dialog: "move" })}>
+            Move or rename
+          </Button>
+        </>
       )}
       {mayEdit && (
         <Button variant="default" onClick={() => turn.isPending || turn.mutate({ name })}>
@@ -45,6 +59,8 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
         </Button>
       )}
       <ErrorAlert error={download.error ?? turn.error} />
+      {mayChangeFile && address.get("dialog") === "replace" && <ReplaceDialog kb={kb} document={document} />}
+      {mayChangeFile && address.get("dialog") === "move" && <MoveDialog kb={kb} document={document} />}
       {mayEdit && address.get("dialog") === "delete" && (
         <DeleteDialog document={document} mayExclude={mayManage} onClose={close} />
       )}

@@ -29,6 +29,7 @@ export function Details({ document, children }: { document: Document; children?:
   const facts = {
     Name: document.name,
     Title: document.title,
+    Folder: document.folder,
     Origin: /^https?:\/\//.test(origin) ? (
       <Anchor inherit href={origin} target="_blank" rel="noreferrer">
         {origin}

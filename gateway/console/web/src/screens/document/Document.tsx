@@ -1,14 +1,17 @@
 import { errorOf } from "@granary/errors";
-import { Anchor, Group, Stack, Tabs } from "@mantine/core";
+import { Group, Stack, Tabs } from "@mantine/core";
 import { DocumentService, DocumentState, type Document as Stored } from "@v1/document_pb";
 import type { ReactNode } from "react";
-import { Link } from "wouter";
 import { useCallQuery } from "../../api/calls";
 import { bytes, count, idOf } from "../../ui/format";
 import { Page } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
+import { Restricted } from "../../ui/Restricted";
 import { StateBadge } from "../../ui/StateBadge";
 import { useUrlParams } from "../../ui/urlParams";
+import { FolderLink } from "../documents/folders/FolderLink";
+import { topLevel } from "../documents/folders/paths";
+import { isRestricted } from "../documents/placement/namesakes";
 import { Actions } from "./Actions";
 import { Content, opensAsPages } from "./Content";
 import { Details } from "./Details";
@@ -27,9 +30,17 @@ export default function Document({ kb, doc }: { kb: string; doc: string }): Reac
   useWatchDocument(kb, name);
   return (
     <Stack gap="xs">
-      <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm" w="fit-content">
-        ← Documents in {kb}
-      </Anchor>
+      <Group gap={6} fz="sm" className="written">
+        <FolderLink kb={kb} path={topLevel}>
+          ← Documents in {kb}
+        </FolderLink>
+        {document?.folder && (
+          <>
+            <span aria-hidden="true">›</span>
+            <FolderLink kb={kb} path={document.folder} />
+          </>
+        )}
+      </Group>
       {gone ? (
         <Page title={doc}>
           <MissingDocument name={name} />
@@ -59,6 +70,7 @@ function Summary({ document }: { document: Stored }): ReactNode {
     <Group gap="xs" mt={4} aria-live="polite">
       <StateBadge state={DocumentState[document.state]} />
       <span>{facts.filter(Boolean).join(" · ")}</span>
+      {isRestricted(document) && <Restricted />}
     </Group>
   );
 }

@@ -6,14 +6,19 @@ import { type ReactNode, useState } from "react";
 import { useHasRole } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
+import { kbOf } from "../../ui/format";
 import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { RuleEditFields, ruleEditIn } from "../../ui/RuleEditFields";
 import { describeAllow, isNamedRule, RuleFields, ruleIn } from "../../ui/RuleFields";
+import { FolderLink } from "../documents/folders/FolderLink";
+import { describeFolder } from "../documents/folders/paths";
+import { describeFolderReaders } from "../documents/folders/readers";
+import { isRestricted } from "../documents/placement/namesakes";
 import { DefinitionList } from "./Details";
 
-const { getAccessRule, explainAccess } = AccessRuleService.method;
+const { getAccessRule, explainAccess, listFolders } = AccessRuleService.method;
 
 /** Shows and changes who may see a document. Only admins can read the lists of its rule. */
 export function Permissions({ document }: { document: Document }): ReactNode {
@@ -35,7 +40,21 @@ export function Permissions({ document }: { document: Document }): ReactNode {
       </Button>
     </Group>
   );
+
+  const { restrictedBy } = document;
+  const inFolder = { knowledgeBase, folder: document.folder, rulesOnly: true };
+  const folder = useCallQuery(listFolders, inFolder, { enabled: restrictedBy.length > 0 }).data?.folder;
   const facts = {
+    "Restricted by":
+      restrictedBy.length > 0 &&
+      restrictedBy.map((path) => (
+        <div key={path}>
+          <FolderLink kb={kbOf(document.name)} path={path}>
+            {describeFolder(path)}
+          </FolderLink>
+        </div>
+      )),
+    "Folder's readers": restrictedBy.length > 0 && folder?.restricted && describeFolderReaders(folder),
     Rule: id,
     Allow: rule && describeAllow(rule),
     Deny: rule?.deny.join(", "),
@@ -43,12 +62,12 @@ export function Permissions({ document }: { document: Document }): ReactNode {
   return (
     <Paper p="md">
       <Section title="Access" actions={change}>
-        {id ? (
+        {isRestricted(document) ? (
           <DefinitionList of={facts} />
         ) : (
           <Text size="sm">Visible to everyone who can view the knowledge base.</Text>
         )}
-        {admin && id && <Explanation key={id} name={document.name} />}
+        {admin && isRestricted(document) && <Explanation key={id} name={document.name} />}
       </Section>
       {dialog === "access" && <ChangeAccess key={rule?.id} document={document} rule={rule} />}
       {dialog === "reader" && (
@@ -75,7 +94,7 @@ function ChangeAccess({ document, rule }: { document: Document; rule?: AccessRul
   return (
     <CallDialog
       title="Change access"
-      says="This replaces the document's rule. Leave all fields empty to remove the rule."
+      says="This replaces the document's rule. Leave all fields empty to remove the rule. The rules of its folders still apply."
       action="Save"
       method={DocumentService.method.updateDocument}
       outdates={DocumentService.method.getDocument}

@@ -6,24 +6,30 @@ import { count } from "../../ui/format";
 import type { Rule } from "../../ui/RuleFields";
 import { useUrlParams } from "../../ui/urlParams";
 import { DropZone } from "./DropZone";
-import type { PickedFile, PickResult } from "./filePicker";
+import type { PickResult } from "./filePicker";
+import { topLevel } from "./folders/paths";
+import type { PlacedFile } from "./placement/namesakes";
+import { usePlacement } from "./placement/usePlacement";
 import { nameOf, type Source } from "./upload";
 import { getUploadQueue, outcomes, type Target, type UploadQueue, type UploadStats } from "./uploadQueue";
 
 const ImportDialog = lazy(() => import("./import/ImportDialog"));
 
 interface Props {
+  kb: string;
+  /** The path of the open folder, unless that is the top level. It takes no URLs, whose address is their folder. */
+  folder?: string;
   target: Target;
   slim: boolean;
   /** A source keeps the rule that it was added with, even if it is sent or retried later. */
   access?: Rule;
-  /** The knowledge base into which a table that is picked alone can be imported as records. */
-  importInto?: string;
+  /** Offers to import a table that is picked alone as records. */
+  importsTables?: boolean;
   children?: ReactNode;
 }
 
 /** Accepts files, folders and URLs, and reports the result of their upload. */
-export function AddDocuments({ target, slim, access, importInto, children }: Props): ReactNode {
+export function AddDocuments({ kb, folder, target, slim, access, importsTables, children }: Props): ReactNode {
   const [address, change] = useUrlParams();
   const queue = getUploadQueue(target);
   function add(sources: Source[], leftOut = 0): void {
@@ -33,27 +39,38 @@ export function AddDocuments({ target, slim, access, importInto, children }: Pro
       leftOut,
     );
   }
-  const [table, setTable] = useState<PickedFile>();
-  function pick({ files, leftOut }: PickResult): void {
-    if (importInto && files.length === 1 && /^[^/]+\.([ct]sv|xlsx|jsonl?|ndjson)$/i.test(files[0]?.path ?? "")) {
-      setTable((open) => open ?? files[0]);
-    } else {
-      add(files, leftOut);
+
+  const [table, setTable] = useState<PlacedFile>();
+  const { place, prompt } = usePlacement(kb, Boolean(access));
+  function pick({ files, leftOut, folder = topLevel }: PickResult): void {
+    function send(placed: PlacedFile[]): void {
+      const [first] = placed;
+      if (importsTables && first && placed.length === 1 && isImportable(first)) {
+        setTable((open) => open ?? first);
+      } else {
+        add(placed, leftOut);
+      }
     }
+
+    place({ folder, files, send });
   }
+
   return (
     <>
-      <DropZone slim={slim} onPick={pick}>
-        <Button variant="default" onClick={() => change({ do: "urls" }, { replace: true })}>
-          Add URLs
-        </Button>
+      <DropZone slim={slim} folder={folder} onPick={pick}>
+        {!folder && (
+          <Button variant="default" onClick={() => change({ do: "urls" }, { replace: true })}>
+            Add URLs
+          </Button>
+        )}
         {children}
       </DropZone>
+      {prompt}
       <UploadReport queue={queue} />
-      {importInto && table && (
+      {table && (
         <Suspense>
           <ImportDialog
-            kb={importInto}
+            kb={kb}
             file={table.file}
             access={access}
             onWhole={() => {
@@ -64,11 +81,18 @@ export function AddDocuments({ target, slim, access, importInto, children }: Pro
           />
         </Suspense>
       )}
-      {address.get("do") === "urls" && (
+      {!folder && address.get("do") === "urls" && (
         <AddUrlsDialog onAdd={add} onClose={() => change({ do: "" }, { replace: true })} />
       )}
     </>
   );
+}
+
+/** Records are in no folder and replace no file, so they would escape the rule of either. */
+function isImportable({ path, folder, replaces, isUnchanged }: PlacedFile): boolean {
+  const isTable = /^[^/]+\.([ct]sv|xlsx|jsonl?|ndjson)$/i.test(path);
+  const mustStayWhole = replaces && (!isUnchanged || replaces.access);
+  return isTable && folder === topLevel && !mustStayWhole;
 }
 
 function AddUrlsDialog({ onAdd, onClose }: { onAdd(sources: Source[]): void; onClose(): void }): ReactNode {

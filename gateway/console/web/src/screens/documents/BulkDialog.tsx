@@ -21,8 +21,16 @@ interface Props {
 
 function requestFor({ kb, action, rows, selection }: Props) {
   const names = selection.marked.map((id) => `knowledgeBases/${kb}/documents/${id}`);
-  const { states, nameContains, expression, withWarnings } = rows.filter;
-  const filter = { states, nameContains, expression, withWarnings, revision: rows.revision, exceptNames: names };
+  const { states, folder, nameContains, expression, withWarnings } = rows.filter;
+  const filter = {
+    states,
+    folder,
+    nameContains,
+    expression,
+    withWarnings,
+    revision: rows.revision,
+    exceptNames: names,
+  };
   return { parent: kb, action: action.value, ...(selection.all ? { filter } : { names }) };
 }
 

@@ -9,6 +9,7 @@ import { Restricted } from "../../ui/Restricted";
 import { StateBadge } from "../../ui/StateBadge";
 import { documentPath } from "../../ui/urlParams";
 import { isPendingState } from "./filter";
+import { isRestricted } from "./placement/namesakes";
 import type { Selection } from "./selection";
 
 export function DocumentCells({ document, selection }: { document: Document; selection?: Selection }): ReactNode {
@@ -34,7 +35,7 @@ export function DocumentCells({ document, selection }: { document: Document; sel
           <Anchor component={Link} to={documentPath(document.name)} title={name} size="sm" fw={500} truncate>
             {name}
           </Anchor>
-          {document.access && <Restricted />}
+          {isRestricted(document) && <Restricted />}
         </Group>
         <Text size="xs" c={failed ? "red" : "dimmed"} className="remark" title={document.error?.message}>
           {failed ? document.error?.message : (describeWait(document) ?? facts(document))}
@@ -79,9 +80,10 @@ export function describeWait({ state, waitReason, waitUntil, error }: Document):
   );
 }
 
-function facts({ version, pages, metadata, warnings, title }: Document): string {
+function facts({ folder, version, pages, metadata, warnings, title }: Document): string {
   const values = Object.entries(metadata).map(([key, value]) => `${key}: ${value}`);
   const all = [
+    folder && `in ${folder}`,
     version > 1 && `version ${version}`,
     pages && count(pages, "page"),
     ...values.sort(),

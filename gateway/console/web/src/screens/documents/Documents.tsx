@@ -4,6 +4,7 @@ import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import { lazy, type ReactNode, Suspense } from "react";
 import { Link } from "wouter";
 import { useHasRole } from "../../api/caller";
+import { usePageToken } from "../../ui/DataTable";
 import { KbPage } from "../../ui/KbPage";
 import { EmptyState, ErrorAlert, QueryResult, Spinner } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
@@ -14,6 +15,9 @@ import { FilterExpression } from "./FilterExpression";
 import "./documents.css";
 import { Filters } from "./Filters";
 import { firstRow, useFilter } from "./filter";
+import { Folders } from "./folders/Folders";
+import { acceptsFiles, listFolders, useListing } from "./folders/listing";
+import { topLevel } from "./folders/paths";
 import { useRows } from "./rows";
 import { useSelection } from "./selection";
 import { UploadRule, useUploadRule } from "./UploadRule";
@@ -46,7 +50,7 @@ export default function Documents({ kb }: { kb: string }): ReactNode {
 function targetOf(kb: string, base: KnowledgeBase): Target {
   return {
     key: base.uid,
-    outdates: [DocumentService.method.listDocuments],
+    outdates: [DocumentService.method.listDocuments, listFolders],
     async send(source, sending) {
       return outcomeOf(await upload(kb, source, sending));
     },
@@ -70,21 +74,37 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const access = useUploadRule(base.uid);
   const narrowed = read.data?.filter.nameContains || read.data?.filter.expression || read.data?.filter.withWarnings;
   const empty = read.data && !narrowed && !Object.keys(read.data.counts).length;
+
+  const path = filter.folder || topLevel;
+  const listing = useListing(kb, path, usePageToken());
+  const folder = listing.data?.folder;
+  const mayAdd = mayEdit && (!folder || acceptsFiles(folder));
   return (
     <>
-      {mayEdit && (
-        <AddDocuments target={targetOf(kb, base)} slim={!empty} access={access} importInto={kb}>
-          <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
-            Drafts
-          </Button>
-          {!empty && (
+      <Folders kb={kb} base={base} path={path} listing={listing.data} />
+      <ErrorAlert error={!read.error && listing.error} />
+      {mayAdd && (
+        <AddDocuments
+          kb={kb}
+          folder={filter.folder || undefined}
+          target={targetOf(kb, base)}
+          slim={!empty}
+          access={access}
+          importsTables
+        >
+          {!filter.folder && (
+            <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
+              Drafts
+            </Button>
+          )}
+          {!empty && !filter.folder && (
             <Button variant="default" component={Link} to={`/kbs/${kb}/documents?tables=1`}>
               Tables
             </Button>
           )}
         </AddDocuments>
       )}
-      {mayEdit && <UploadRule uid={base.uid} />}
+      {mayAdd && <UploadRule uid={base.uid} folder={folder} />}
       {!empty && <Filters filter={filter} counts={read.data?.counts} />}
       {!empty && <FilterExpression kb={kb} expression={filter.expression} />}
       <ErrorAlert error={!read.error && lost} />
@@ -95,7 +115,9 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
             {rows.total > 0 ? (
               <DocumentTable key={rows.filter.key} rows={rows} selection={mayEdit ? selection : undefined} />
             ) : empty ? (
-              <EmptyState title="No documents yet">Upload files or add URLs to get started.</EmptyState>
+              <EmptyState title="No documents yet">
+                {filter.folder ? "This folder is empty." : "Upload files or add URLs to get started."}
+              </EmptyState>
             ) : (
               <EmptyState title="No matching documents">Change or remove a filter.</EmptyState>
             )}

@@ -1,10 +1,12 @@
 import { Button, Text } from "@mantine/core";
+import type { Folder } from "@v1/access_rule_pb";
 import type { ReactNode } from "react";
 import { session } from "../../api/session";
 import { useValue, Value } from "../../api/value";
 import { Dialog } from "../../ui/Dialog";
 import { useDialog } from "../../ui/forms";
 import { describeReaders, type Rule, RuleFields, ruleIn } from "../../ui/RuleFields";
+import { describeFolder } from "./folders/paths";
 
 /** The access rule for new uploads, by the uid of a knowledge base. It stays while other screens are shown. */
 const rules = new Value<Record<string, Rule | undefined>>({});
@@ -15,7 +17,7 @@ export function useUploadRule(uid: string): Rule | undefined {
 }
 
 /** Shows and sets who can see the documents that are added next. */
-export function UploadRule({ uid }: { uid: string }): ReactNode {
+export function UploadRule({ uid, folder }: { uid: string; folder?: Folder }): ReactNode {
   const rule = useUploadRule(uid);
   const { dialog, open, close } = useDialog();
   function choose(form: FormData): void {
@@ -24,7 +26,7 @@ export function UploadRule({ uid }: { uid: string }): ReactNode {
   }
   return (
     <Text component="div" size="sm" c={rule ? undefined : "dimmed"} className="written">
-      {describe(rule)}{" "}
+      {describe(rule, folder)}{" "}
       <Button size="compact-sm" variant="subtle" onClick={() => open("upload-rule")}>
         {rule ? "Change access" : "Restrict access"}
       </Button>
@@ -36,7 +38,10 @@ export function UploadRule({ uid }: { uid: string }): ReactNode {
           onSubmit={choose}
           onClose={close}
         >
-          <Text size="sm">The rule applies to the files and URLs that you add here until you reload the page.</Text>
+          <Text size="sm">
+            The rule applies to the files and URLs that you add here until you reload the page. To protect later uploads
+            too, restrict their folder instead.
+          </Text>
           <RuleFields id={rule?.id} rule={rule} />
         </Dialog>
       )}
@@ -44,9 +49,15 @@ export function UploadRule({ uid }: { uid: string }): ReactNode {
   );
 }
 
-function describe(rule?: Rule): string {
-  if (!rule) {
-    return "New documents are visible to everyone who can view the knowledge base.";
+function describe(rule?: Rule, folder?: Folder): string {
+  const inherited = folder?.restricted && `the readers of ${describeFolder(folder.path)}`;
+  if (rule) {
+    const own = rule.id ? `Uploads get the rule ${rule.id}.` : `Uploads are visible to ${describeReaders(rule)}.`;
+    return inherited ? `${own} Only ${inherited} can see them.` : own;
   }
-  return rule.id ? `Uploads get the rule ${rule.id}.` : `Uploads are visible to ${describeReaders(rule)}.`;
+
+  if (!folder) {
+    return "New documents get no rule of their own.";
+  }
+  return `Files that you add here are visible ${inherited ? `only to ${inherited}` : "to everyone who can view the knowledge base"}.`;
 }

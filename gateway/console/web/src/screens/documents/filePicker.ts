@@ -15,6 +15,8 @@ export interface PickResult {
   skippedTypes?: Set<string>;
   /** Those of the skipped files that are pictures or recordings. The user may add them afterwards. */
   media: PickedFile[];
+  /** The path of the folder that the files are meant for. Default: the top level. */
+  folder?: string;
 }
 
 function extensionOf(path: string): string {

@@ -39,6 +39,8 @@ export function isPendingState(state: DocumentState): boolean {
 export interface Filter {
   group: StateGroup;
   states: DocumentState[];
+  /** The path of the open folder. Empty at the top level. */
+  folder: string;
   nameContains: string;
   expression: string;
   withWarnings: boolean;
@@ -52,13 +54,14 @@ export function useFilter(): Filter {
   const [address] = useUrlParams();
   const state = address.get("state") as StateName;
   const group = groups.find(({ id, states }) => id === state || states.includes(state)) ?? all;
+  const folder = (address.get("folder") ?? "").replace(/\/+$/, "");
   const nameContains = address.get("q") ?? "";
   const expression = address.get("filter") ?? "";
   const withWarnings = address.has("warnings");
   const order = address.get("order") ?? "";
   const states = group.states.map((name) => DocumentState[name]);
-  const key = JSON.stringify([group.id, order, nameContains, expression, withWarnings]);
-  return { group, states, nameContains, expression, withWarnings, order, key };
+  const key = JSON.stringify([group.id, order, folder, nameContains, expression, withWarnings]);
+  return { group, states, folder, nameContains, expression, withWarnings, order, key };
 }
 
 /** Returns the index of the first visible row, from the URL. */

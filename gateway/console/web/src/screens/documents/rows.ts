@@ -6,9 +6,12 @@ import { useEffect, useRef } from "react";
 import { api, queryClient, useCallQuery } from "../../api/calls";
 import { useThrottledRefetch, useWatch, type WatchItem } from "../../api/watch";
 import { type Counts, countIn, type Filter, isPendingState } from "./filter";
+import { listFolders } from "./folders/listing";
 
 const { getKnowledgeBase } = KnowledgeBaseService.method;
 const localModel = /:[0-9a-f]{16}$/;
+/** The types of events after which a folder may have other documents or readers. */
+const changesFolders = /added|updated|delet|access|rule|folder/;
 
 /** The window of the list around the visible rows. It comes from one response, so rows and counts agree. */
 export interface Rows {
@@ -26,11 +29,11 @@ const stride = 100;
 const { listDocuments } = DocumentService.method;
 
 async function readRows(kb: string, filter: Filter, skip: number, signal: AbortSignal): Promise<Rows> {
-  const { states, nameContains, expression, withWarnings } = filter;
+  const { states, folder, nameContains, expression, withWarnings } = filter;
   const order = { "": ListOrder.NEWEST_FIRST, oldest: ListOrder.OLDEST_FIRST }[filter.order];
   const sorted = order === undefined ? { orderBy: filter.order } : { order };
   const part = { skip, pageSize: 2 * stride, count: true };
-  const request = { parent: kb, states, nameContains, withWarnings, filter: expression, ...sorted, ...part };
+  const request = { parent: kb, states, folder, nameContains, withWarnings, filter: expression, ...sorted, ...part };
   const {
     documents,
     stateCounts: counts,
@@ -54,6 +57,7 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     gcTime: 0,
   });
   const readSoon = useThrottledRefetch(listDocuments);
+  const readFoldersSoon = useThrottledRefetch(listFolders);
   const readBaseSoon = useThrottledRefetch(getKnowledgeBase);
   const base = useCallQuery(getKnowledgeBase, { name: kb }, { refetchOnMount: false }).data?.knowledgeBase;
   const heard = useRef(0n);
@@ -61,6 +65,9 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
   const lost = useWatch(kb, (item) => {
     if (item.case === "event" || item.case === "heartbeat") {
       heard.current = item.value.revision;
+    }
+    if (item.case === "event" && changesFolders.test(item.value.type)) {
+      readFoldersSoon();
     }
     if (item.case === "event" && localModel.test(base?.generations[0]?.model ?? "")) {
       readBaseSoon(); // for the model's progress

@@ -4,13 +4,19 @@ import { escapePath, idWithHash } from "@granary/names";
 import { batchesOf } from "@granary/sources";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
-import { type CreateDocumentResponse, DocumentService, type UploadResult } from "@v1/document_pb";
+import { type CreateDocumentResponse, type Document, DocumentService, type UploadResult } from "@v1/document_pb";
 import { api } from "../../api/calls";
+import { idOf } from "../../ui/format";
 import type { Rule } from "../../ui/RuleFields";
 import type { PickedFile } from "./filePicker";
+import { uploadPrefix } from "./folders/paths";
+import type { PlacedFile } from "./placement/namesakes";
 
 /** A file, or the address of a web page. */
-export type Source = (PickedFile | { url: string }) & { access?: Rule };
+export type Source = (FileSource | { url: string }) & { access?: Rule };
+
+/** A file that has not been placed goes to the top level. */
+type FileSource = PickedFile & Partial<Pick<PlacedFile, "origin" | "replaces">>;
 
 export interface UploadOptions {
   signal?: AbortSignal;
@@ -28,6 +34,11 @@ export const partTimeoutMs = 300_000;
 /** Returns the document's name: its URL, or its path below the picked folder, as in the other clients. */
 export function nameOf(source: Source): string {
   return "url" in source ? source.url : source.path.slice(source.path.indexOf("/") + 1);
+}
+
+export function documentIdFor(name: string): string {
+  // Pages without TLS have no crypto.subtle.
+  return idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
 }
 
 /** Adds a source to a knowledge base. The same path or URL always maps to the same document. */
@@ -76,16 +87,25 @@ export async function uploadBatch(
 /** Builds the request for CreateDocument or AddDraftSource. A large file is uploaded in parts first. */
 export async function requestFor(kb: string, source: Source, sending: UploadOptions) {
   const name = nameOf(source);
-  // Pages without TLS have no crypto.subtle.
-  const documentId = idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
+  const documentId = documentIdFor(name);
   const spec = { knowledgeBase: kb, documentId, displayName: name.normalize().slice(-1024), access: source.access };
   if ("url" in source) {
     return { spec, source: { case: "url", value: source.url } as const };
   }
+
   // Browsers hide a folder's absolute path. Its name still distinguishes the README.md files of two
   // folders.
-  const origin = `upload:///${escapePath(source.path)}`;
-  return { spec: { ...spec, origin }, source: await contentOf(source.file, sending) };
+  const origin = source.origin ?? uploadPrefix + escapePath(source.path);
+  const identity = source.replaces ? nextVersionOf(source.replaces, source.file) : { origin };
+  return { spec: { ...spec, ...identity }, source: await contentOf(source.file, sending) };
+}
+
+/** Returns the fields of a spec that address a document. It keeps the rule and the metadata, which they leave out. */
+function nextVersionOf({ name, displayName, origin, chunking }: Document, file: File) {
+  // The server tells some formats apart only by their extension.
+  const extension = /\.[a-z][a-z0-9]{0,7}$/i;
+  const renamed = displayName.replace(extension, (old) => extension.exec(file.name)?.[0] ?? old);
+  return { documentId: idOf(name), displayName: renamed, origin, chunking };
 }
 
 /** Returns the bytes of a small file, and uploads a larger one in parts. */

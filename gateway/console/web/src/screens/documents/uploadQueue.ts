@@ -166,7 +166,7 @@ export class UploadQueue {
   }
 }
 
-function isOutage(error: GranaryError): boolean {
+export function isOutage(error: GranaryError): boolean {
   return error instanceof Unavailable && offline.get();
 }
 

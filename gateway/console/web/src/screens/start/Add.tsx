@@ -3,13 +3,15 @@ import { Alert, Button, Text } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
-import { type ReactNode, useState } from "react";
+import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api, invalidate } from "../../api/calls";
 import { count } from "../../ui/format";
 import { DropZone } from "../documents/DropZone";
-import type { PickedFile } from "../documents/filePicker";
+import type { PickedFile, PickResult } from "../documents/filePicker";
 import { smallFileBatches, upload, uploadBatch } from "../documents/upload";
 import { isSample, sample } from "./sample";
+
+const Placement = lazy(() => import("./Placement"));
 
 /** The onboarding knowledge base, which is created with its first document. */
 export interface OnboardingKb {
@@ -28,15 +30,21 @@ export function Add({ place, documents }: { place: OnboardingKb; documents: Docu
     onError: (error) => onProblem(describeError(error)),
     onSettled: () => setStatus(""),
   });
+
+  // Before the first document there are no namesakes, and perhaps no knowledge base to ask.
+  const [picked, setPicked] = useState<PickedFile[]>();
+  const pick = ({ files }: PickResult) => (documents.length > 0 ? setPicked(files) : add.mutate(files));
+
   return (
     <>
-      <DropZone slim={documents.length > 0} onPick={({ files }) => add.mutate(files)}>
+      <DropZone slim={documents.length > 0} onPick={pick}>
         {!documents.some(isSample) && (
           <Button variant="light" disabled={add.isPending} onClick={() => add.mutate([sample])}>
             Use sample document
           </Button>
         )}
       </DropZone>
+      <Suspense>{picked && <Placement kb={place.kb} files={picked} send={add.mutate} />}</Suspense>
       {add.isPending && (
         <Text size="sm" role="status" className="written">
           {status || "Uploading…"}

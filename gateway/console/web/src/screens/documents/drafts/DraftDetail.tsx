@@ -70,7 +70,7 @@ function DraftEditor({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
   return (
     <Section title={draft.displayName || "Draft"} about={about} actions={actions}>
       <ErrorAlert error={commit.error} />
-      <AddDocuments target={target} slim={sources.length > 0} />
+      <AddDocuments kb={kb} target={target} slim={sources.length > 0} />
       {sources.length > 0 && <EstimateAndPreview kb={kb} draft={draft} />}
       {address.get("do") === "discard" && (
         <Dialog

@@ -1,2 +1,0 @@
-import{r as e}from"./urlParams-Cl8vw7GT.js";function t(){let[t,n]=e();return{dialog:t.get(`dialog`),about:t.get(`about`)??``,open:(e,t)=>n({dialog:e,about:t}),close:()=>n({dialog:``,about:``},{replace:!0})}}function n(e,t){return String(e.get(t)??``).trim()}function r(e){return e.split(`
-`).flatMap(e=>e.trim()||[])}export{r as n,t as r,n as t};

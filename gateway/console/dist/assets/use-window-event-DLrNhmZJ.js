@@ -1,1 +1,0 @@
-import{er as e,or as t}from"./index-vajUdMtX.js";var n=t(e(),1);function r(e,t,r){let i=n.useEffectEvent(t),{capture:a=!1,passive:o,once:s=!1,signal:c}=typeof r==`object`?r:{capture:r};n.useEffect(()=>(window.addEventListener(e,i,{capture:a,passive:o,once:s,signal:c}),()=>window.removeEventListener(e,i,a)),[e,a,o,s,c])}export{r as t};
