@@ -35,7 +35,10 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 		ways = append(ways, describeWidening(w, b.seesAll(h)))
 	}
 	if len(w.Folders) > 0 {
-		ways = append(ways, "documents leave the restricted folder "+nameSome(w.Folders)+", whose rule then no longer protects them")
+		ways = append(
+			ways,
+			"documents leave the restricted folder "+nameSome(w.Folders)+", whose rule then no longer protects them",
+		)
 	}
 	if d.widensBySettings {
 		ways = append(ways, "the connector's new settings may admit more readers from its next run on")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -29,6 +30,32 @@ func (c *copier) keepFolderRules(rules *ruleComparison) error {
 			continue
 		}
 		if err := c.add(c.origin(), &kb.FolderRuleSet{Folder: now.Folder, Access: rule}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restrictOrphans gives the members that come back without their archive the rules of their folders as their own,
+// because only the archive says where they are.
+func (c *copier) restrictOrphans(ctx context.Context) error {
+	isOrphan := func(d *kb.Document) bool {
+		archive := c.state.Document(d.Archive())
+		return archive != nil && archive.State == kb.StateDeleting && len(d.FolderRules()) > 0
+	}
+
+	policy := c.state.Access.Policy()
+	for d := range c.state.Documents.Where(isOrphan) {
+		rule := policy.Narrow(d.Outside(d.FolderRules()).Access(), policy.Resolve(d.Access()))
+		if rule == nil {
+			continue
+		}
+
+		err := c.add(c.origin(), &kb.DocumentAccessChanged{ID: d.ID, Access: rule})
+		if err == nil && len(c.pending.Events) >= grain.MaxBatchEvents {
+			err = c.flush(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}

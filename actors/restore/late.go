@@ -48,7 +48,7 @@ func (c *copier) addLateDeletions(ctx context.Context) error {
 	}
 
 	c.missingFiles = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.missingFiles, c.lateFiles))))
-	return nil
+	return c.restrictOrphans(ctx)
 }
 
 // restoredCopy is a knowledge base that the restore has published.

@@ -249,7 +249,8 @@ func (r *reader) header(h *tar.Header) error {
 	if err := json.Unmarshal(data, &out); err != nil {
 		return invalidf("%s is not a valid JSON header", headerName)
 	}
-	if out.Format != Format || out.Version != Version && out.Version != RestrictedVersion && out.Version != FolderVersion {
+	if out.Format != Format ||
+		out.Version != Version && out.Version != RestrictedVersion && out.Version != FolderVersion {
 		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d, %d and %d",
 			out.Format, out.Version, Format, Version, RestrictedVersion, FolderVersion)
 	}

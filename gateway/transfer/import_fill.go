@@ -27,7 +27,12 @@ import (
 // fill creates the knowledge base and adds the documents.
 func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 	begun, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{
-		BeginImport: &nodev1.BeginImport{Create: im.create, Archive: hash, FolderRules: im.folderRules}}}, im.beginKey())
+		BeginImport: &nodev1.BeginImport{
+			Create:      im.create,
+			Archive:     hash,
+			FolderRules: im.folderRules,
+		},
+	}}, im.beginKey())
 	if err != nil || im.checked {
 		return nil, err
 	}

@@ -227,7 +227,9 @@ func (im *importer) probe() error {
 	create.ValidateOnly = true
 	_, err := im.ask(
 		&nodev1.KnowledgeBaseCall{
-			Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create, FolderRules: im.folderRules}},
+			Operation: &nodev1.KnowledgeBaseCall_BeginImport{
+				BeginImport: &nodev1.BeginImport{Create: create, FolderRules: im.folderRules},
+			},
 		},
 		im.beginKey(),
 	)

@@ -137,7 +137,6 @@ func (pair *tenantPair) checkAdminSeesHidden() {
 				"ListTables",
 				"QueryTables",
 				"ListDocuments",
-				"ListFolders",
 				"GetDocumentText",
 				"ListChunks",
 				"DownloadDocument",

@@ -87,7 +87,14 @@ func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_M10_INV17_INV18(t *testi
 
 	for _, user := range []string{"user:bob", "user:ada"} {
 		change := &v1.SetFolderAccessRequest_Access{Access: namedRule("", user)}
-		ok(owner.Rules.SetFolderAccess(ctx, &v1.SetFolderAccessRequest{KnowledgeBase: kb, Folder: "/", Change: change}))(t)
+		ok(
+			owner.Rules.SetFolderAccess(
+				ctx,
+				&v1.SetFolderAccessRequest{KnowledgeBase: kb, Folder: "/", Change: change},
+			),
+		)(
+			t,
+		)
 		if user == "user:bob" {
 			wantOnReplica()
 		}

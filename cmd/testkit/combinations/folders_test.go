@@ -109,3 +109,27 @@ func TestAFolderStaysRestrictedInEachCopy_M10(t *testing.T) {
 	env.step(operation{name: "backup: full restore", run: (*testEnv).restoreEverything})
 	env.step(operation{name: "export and import", run: (*testEnv).moveToNewTenant})
 }
+
+func TestAMemberThatComesBackWithoutItsArchiveStaysRestricted_M10(t *testing.T) {
+	env := newScenario(t, false)
+	env.stepsWithoutRules = 100
+	env.prepare("archive: add", env.writeArchive)
+	env.moveToFolder(env.find(archive, archiveID), "hr")
+	env.setFolderRule("hr", &rule{allow: []string{"group:hr"}})
+	env.prepare("backup: create", env.createBackup)
+
+	wanted := env.ofKind(member)[0]
+	env.prepare("archive: erase", func() { env.delete(archive) })
+	env.runAsOperator(append(env.restoreCommand("copy"), "--bring-back", wanted.name)...)
+
+	// This rule makes the copy look up the folders of all its documents again.
+	env.switchKB("copy")
+	env.setFolderRule(wholeKB, everyone)
+	body := `{"name": "knowledgeBases/copy/documents/` + path.Base(wanted.name) + `"}`
+	for user, want := range map[string]bool{"ada": true, "bob": false} {
+		res := env.send(env.reader(user), rpc+"DocumentService/GetDocumentText", body)
+		if res.contains(wanted.current.marker) != want {
+			t.Errorf("%s gets: %s", user, res.body)
+		}
+	}
+}

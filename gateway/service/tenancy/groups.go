@@ -49,7 +49,10 @@ func (s groups) UpdateGroupMembers(
 	denials := s.describeEndedDenials(ctx, reply.GetLeftGroups())
 	rpc.Warn(ctx, denials...)
 
-	out := &v1.UpdateGroupMembersResponse{Group: reply.GetGroup(), Warnings: slices.Concat(reply.GetWarnings(), denials)}
+	out := &v1.UpdateGroupMembersResponse{
+		Group:    reply.GetGroup(),
+		Warnings: slices.Concat(reply.GetWarnings(), denials),
+	}
 	return out, rpc.Check(reply.GetGroup(), err)
 }
 

@@ -53,7 +53,8 @@ func (p Policy) resolveBound(parts []*AccessRule) *AccessRule {
 // Allows reports whether a reader may see the documents that have a rule. A nil rule allows everyone.
 func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
 	if rule.isBound() {
-		return p.Allows(r, rule.Bound.Connector.rule()) && p.Allows(r, rule.Own()) && p.AllowsFolders(r, rule.Bound.folders)
+		return p.Allows(r, rule.Bound.Connector.rule()) && p.Allows(r, rule.Own()) &&
+			p.AllowsFolders(r, rule.Bound.folders)
 	}
 	if rule == nil || rule.combined == nil {
 		return rule == nil || r.Passes(p.Resolve(rule))

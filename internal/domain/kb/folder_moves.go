@@ -43,8 +43,11 @@ func (ac *Access) checkPlacements(events []Event) error {
 		case ac.hidesFolders(rules):
 			return AllDocumentsError("the access rule of the folder does not let you see the document")
 		case len(rules) > 0 && ac.isFromTenantFile(placed):
-			return apierror.InvalidField("file", "cannot be added to a restricted folder or knowledge base, because all "+
-				"viewers of the tenant can download the file; upload the content as a document instead")
+			return apierror.InvalidField(
+				"file",
+				"cannot be added to a restricted folder or knowledge base, because all "+
+					"viewers of the tenant can download the file; upload the content as a document instead",
+			)
 		}
 	}
 	return nil

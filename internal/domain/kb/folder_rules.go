@@ -132,9 +132,13 @@ func (p Policy) checkFolderLimits() error {
 		return nil
 	}
 
-	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+	return apierror.Errorf(
+		apierror.CodeResourceExhausted,
+		apierror.ReasonTooMany,
 		"a knowledge base can have at most %d folder rules, of %d MiB together; restrict parent folders, and use groups",
-		MaxFolderRules, maxFolderRuleBytes>>20)
+		MaxFolderRules,
+		maxFolderRuleBytes>>20,
+	)
 }
 
 // checkNoTenantFiles refuses to restrict a folder with a document whose bytes the whole tenant can download.

@@ -49,7 +49,12 @@ func printFolders(out *output.Printer, all *granaryv1.ListFoldersResponse) {
 	}
 
 	row := func(f *granaryv1.Folder) []output.Cell {
-		return output.Cells(f.GetPath(), fmt.Sprint(f.GetDocumentCount()), fmt.Sprint(f.GetOwnRuleCount()), readersText(f))
+		return output.Cells(
+			f.GetPath(),
+			fmt.Sprint(f.GetDocumentCount()),
+			fmt.Sprint(f.GetOwnRuleCount()),
+			readersText(f),
+		)
 	}
 	rows := [][]output.Cell{row(all.GetFolder())}
 
@@ -127,7 +132,10 @@ for a directory on this machine, and / for the whole knowledge base.`,
 			return err
 		}
 
-		req := &granaryv1.SetFolderAccessRequest{KnowledgeBase: resource.KBName(args[0]), RequestId: cmdutil.RequestID()}
+		req := &granaryv1.SetFolderAccessRequest{
+			KnowledgeBase: resource.KBName(args[0]),
+			RequestId:     cmdutil.RequestID(),
+		}
 		switch {
 		case edit != nil:
 			req.Change = &granaryv1.SetFolderAccessRequest_AccessEdit{AccessEdit: edit}
@@ -145,7 +153,10 @@ for a directory on this machine, and / for the whole knowledge base.`,
 
 		res, err := cmdutil.Call(ctx, s, s.Rules.SetFolderAccess, req)
 		return out.Show(res, err, func() {
-			out.Pairs(nil, [][2]string{{"folder", res.GetFolder().GetPath()}, {"readers", readersText(res.GetFolder())}})
+			out.Pairs(
+				nil,
+				[][2]string{{"folder", res.GetFolder().GetPath()}, {"readers", readersText(res.GetFolder())}},
+			)
 		})
 	})
 	return cmd

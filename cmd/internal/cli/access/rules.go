@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -170,10 +171,15 @@ directory. The user also needs a role in the knowledge base, which this command 
 			},
 		)
 		return out.Show(res, err, func() {
+			rule := rulePairs(res.GetRule())
+			if len(res.GetFolderRules()) > 0 { // the combined lists are no rule that has an id or documents
+				rule = slices.DeleteFunc(rule, func(p [2]string) bool { return p[0] == "rule" || p[0] == "documents" })
+			}
+
 			visible := output.YesNo(res.GetVisible())
 			out.Pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},
 				{"folder", res.GetFolder()},
-				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rulePairs(res.GetRule())...))
+				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rule...))
 		})
 	})
 	return cmd

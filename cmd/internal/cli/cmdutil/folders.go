@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect/v2"
+
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/cmd/internal/cli/resource"
 	"granary.dev/granary/internal/domain/kb"
@@ -18,6 +20,9 @@ func (s *Session) ListFolders(ctx context.Context, base string) (*granaryv1.List
 	all := &granaryv1.ListFoldersResponse{}
 	req := &granaryv1.ListFoldersRequest{KnowledgeBase: resource.KBName(base), Recursive: true, PageSize: PageSize}
 	for page, err := range Pages(ctx, s, s.Rules.ListFolders, req) {
+		if connect.CodeOf(err) == connect.CodeUnimplemented {
+			return nil, &Failure{Message: "the server does not support folders; upgrade it"}
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +77,11 @@ func (s *Session) ResolveFolder(ctx context.Context, base, arg string) (string, 
 	case 1:
 		return matches[0], nil
 	}
-	return "", Usagef("several folders end in %q; give the whole path of one: %.1000s", path, strings.Join(matches, ", "))
+	return "", Usagef(
+		"several folders end in %q; give the whole path of one: %.1000s",
+		path,
+		strings.Join(matches, ", "),
+	)
 }
 
 // LocalFolder returns the folder of the documents that are added from a directory on this machine.

@@ -74,7 +74,12 @@ func (set *sourceSet) checkWithoutOrigin(ctx context.Context, s *cmdutil.Session
 	}
 
 	// An existing document keeps its rule and its origin.
-	res, _ := cmdutil.Call(ctx, s, s.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: base + "/documents/" + src.id})
+	res, _ := cmdutil.Call(
+		ctx,
+		s,
+		s.Docs.GetDocument,
+		&granaryv1.GetDocumentRequest{Name: base + "/documents/" + src.id},
+	)
 	if d := res.GetDocument(); d.GetAccess() != nil || d.GetOrigin() != "" && isRestricted(d) {
 		return nil
 	}

@@ -132,7 +132,14 @@ func (im *fileImport) run(ctx context.Context, s *cmdutil.Session, base string) 
 		return err
 	}
 	if im.Access == nil && im.Roles.Access == nil && !im.UpdateMetadata && im.path != "-" {
-		if err := checkStaysRestricted(ctx, s, base, im.path, kb.RootFolder, "imported records are in no folder"); err != nil {
+		if err := checkStaysRestricted(
+			ctx,
+			s,
+			base,
+			im.path,
+			kb.RootFolder,
+			"imported records are in no folder",
+		); err != nil {
 			return err
 		}
 	}
