@@ -248,7 +248,7 @@ func (ac *Access) restore(im *accessImage, docs []*Document) error {
 	} else {
 		ac.ensureState().policy = Policy{Revision: im.Revision, named: make(map[string]*AccessRule, len(im.Named))}
 		ac.state.erased, ac.state.horizon = im.Erased, im.Horizon
-		ac.state.policy.folders = im.Folders
+		ac.state.policy = ac.state.policy.withFolders(im.Folders)
 	}
 	lacksRule := func(r FolderRule) bool { return r.Access == nil }
 	if slices.Contains(im.Named, nil) || slices.ContainsFunc(im.Folders, lacksRule) || slices.Contains(im.InUse, nil) {

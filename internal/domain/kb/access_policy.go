@@ -8,6 +8,8 @@ type Policy struct {
 	Revision int64
 	named    map[string]*AccessRule
 	folders  []FolderRule // ordered by path
+	// foldersByName has the positions in folders by [nameKey] of the last segment of their paths.
+	foldersByName map[string][]int
 }
 
 // Resolve returns the lists of a document's rule. It returns nil for nil, and for an unknown reference.

@@ -106,7 +106,7 @@ func dirName(path string) string {
 	if scheme, rest := cutScheme(path); scheme != "" && !strings.Contains(rest, "/") {
 		return path
 	}
-	return path[:max(0, strings.LastIndexByte(path, '/'))]
+	return path[:max(0, strings.LastIndexAny(path, `/\`))]
 }
 
 // folder returns the folder of a directory that is not in an archive.
@@ -131,6 +131,9 @@ func (dir directory) folder() string {
 // cleanFolder returns the one spelling of a path. It keeps "..", so that no name leads out of a folder.
 func cleanFolder(path string) string {
 	printable := strings.Map(func(r rune) rune {
+		if r == '\\' { // the separator of Windows
+			return '/'
+		}
 		if unicode.IsControl(r) {
 			return unicode.ReplacementChar
 		}
@@ -143,6 +146,9 @@ func cleanFolder(path string) string {
 	}
 
 	segments := slices.DeleteFunc(strings.Split(rest, "/"), func(s string) bool { return s == "" || s == "." })
+	if start == "" && len(segments) > 0 && len(segments[0]) == 2 && segments[0][1] == ':' { // as in file:///C:/hr
+		start = "/"
+	}
 	if isWebAddress(start) && len(segments) > 0 {
 		segments[0] = strings.ToLower(segments[0])
 	}

@@ -45,8 +45,15 @@ func (p Policy) findFolder(folder string) (at int, found bool) {
 
 // Covering returns the rules that apply to the documents in a folder, ordered by path.
 func (p Policy) Covering(folder string) (rules []FolderRule) {
-	for _, r := range p.folders {
-		if FolderCovers(r.Folder, folder) {
+	// A rule can only cover a path that has the name of its folder. That of the root is empty.
+	var candidates []int
+	for _, name := range sortedSet(strings.Split(nameKey(folder)+"/", "/")) {
+		candidates = append(candidates, p.foldersByName[name]...)
+	}
+	slices.Sort(candidates)
+
+	for _, at := range candidates {
+		if r := p.folders[at]; FolderCovers(r.Folder, folder) {
 			rules = append(rules, r)
 		}
 	}
@@ -77,8 +84,23 @@ func (p Policy) withFolderRule(e *FolderRuleSet) Policy {
 	if e.Access != nil {
 		p.folders = slices.Insert(p.folders, at, FolderRule(*e))
 	}
+	return p.withFolders(p.folders)
+}
+
+func (p Policy) withFolders(rules []FolderRule) Policy {
+	p.folders, p.foldersByName = rules, nil
+	if len(rules) > 0 {
+		p.foldersByName = make(map[string][]int, len(rules))
+	}
+	for at, r := range rules {
+		name := nameKey(r.Folder[strings.LastIndexByte(r.Folder, '/')+1:])
+		p.foldersByName[name] = append(p.foldersByName[name], at)
+	}
 	return p
 }
+
+// nameKey is equal for names that differ only in letter case.
+func nameKey(name string) string { return strings.ToLower(strings.ToUpper(name)) }
 
 // SetFolderRule decides to give a folder a rule. nil removes its rule. It returns no events if nothing changes.
 func (ac *Access) SetFolderRule(folder string, rule *AccessRule) ([]Event, error) {
@@ -114,11 +136,11 @@ func ImportFolderRules(rules []FolderRule) (events []Event, err error) {
 			r.Access = &AccessRule{ID: r.Access.ID}
 		}
 
-		e := new(FolderRuleSet(r))
-		policy, events = policy.withFolderRule(e), append(events, e)
-		if err := policy.checkFolderLimits(); err != nil {
-			return nil, err
-		}
+		policy.folders, events = append(policy.folders, r), append(events, new(FolderRuleSet(r)))
+	}
+
+	if err := policy.checkFolderLimits(); err != nil {
+		return nil, err
 	}
 	return events, nil
 }

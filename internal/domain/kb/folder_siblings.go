@@ -90,6 +90,9 @@ func (ac *Access) UnprotectedFolders(events []Event) (folders []string) {
 
 		if _, isJudged := judged[folder]; !isJudged {
 			judged[folder] = ac.mostlyRestricted(folder)
+			if judged[folder] == "" && ac.resemblesRestrictedFolder(folder) {
+				judged[folder] = folder
+			}
 		}
 		if judged[folder] != "" {
 			folders = append(folders, judged[folder])
@@ -139,6 +142,28 @@ func (ac *Access) seesRestricted(s *siblings, n int) bool {
 		}
 	}
 	return false
+}
+
+// resemblesRestrictedFolder reports whether a new uploaded folder may be a restricted one that was dropped with or
+// without its parent: the path of one is the end of the other's.
+func (ac *Access) resemblesRestrictedFolder(folder string) bool {
+	if s := ac.siblingsIn(folder); !ac.hasFolderRules() || !isRelativeFolder(folder) || s != nil && s.byRule[nil] > 0 {
+		return false
+	}
+
+	endsIn := func(path, end string) bool {
+		at := len(path) - len(end)
+		return at > 0 && path[at-1] == '/' && strings.EqualFold(path[at:], end)
+	}
+	for other, s := range ac.state.siblings {
+		isAlike := endsIn(folder, other) || endsIn(other, folder)
+		if isAlike && len(ac.Policy().Covering(other)) > 0 && ac.seesRestricted(s, 1) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(ac.Policy().Covering("/"+folder), func(r FolderRule) bool {
+		return !ac.hidesRule(r.Access)
+	})
 }
 
 // isCopyFromRestrictedFolder recognizes a restricted folder that arrives again under another path.

@@ -50,6 +50,9 @@ func TestADocumentsFolder_M10(t *testing.T) {
 		{"connector://drive/17", "pay.md", "connector://drive"},
 		{MemberOrigin("gone", "hr/pay.md"), "", "hr"},
 		{"", "hr/pay.md", "hr"},
+		{"", `hr\pay.md`, "hr"},
+		{`C:\hr\pay.md`, "", "/C:/hr"},
+		{MemberOrigin("gone", `hr\2027\pay.md`), "", "hr/2027"},
 		{"", "pay.md", "/"},
 	} {
 		got := New("k").Documents.FolderOf(&Document{Origin: c.origin, Name: c.name})
@@ -74,7 +77,8 @@ func TestWhatTheRuleOfAFolderCovers_M10(t *testing.T) {
 		{"/srv/firm/hr", "firm"}:      false,
 		{"/srv/hr", "/old/srv/hr"}:    false,
 	} {
-		if FolderCovers(pair[0], pair[1]) != want {
+		policy := Policy{}.withFolders([]FolderRule{{Folder: pair[0]}})
+		if isCovered := len(policy.Covering(pair[1])) == 1; isCovered != want {
 			t.Errorf("%s covers %s: %v", pair[0], pair[1], !want)
 		}
 	}
@@ -274,6 +278,14 @@ func TestOnlyVisibleSiblingsCauseAWarning_M10_INV17(t *testing.T) {
 	f.upload("plan", "firm/board", f.only("user:ada"))
 	wantWarning("user:ada", "firm/hr")
 	wantWarning("user:ada", "firm/board", "firm/board")
+
+	f.restrictFolder("legal", f.only("user:ada"))
+	f.upload("case", "legal/2026", nil)
+	wantWarning("user:ada", "group/legal", "group/legal")
+	wantWarning("user:ada", "2026", "2026")
+	wantWarning("user:ada", "menus/2026")
+	wantWarning("user:bob", "group/legal")
+	wantWarning("user:bob", "2026")
 }
 
 // BenchmarkRestrictFolder measures how long a folder's rule occupies the mailbox.
@@ -293,5 +305,22 @@ func BenchmarkRestrictFolder(b *testing.B) {
 		b.StopTimer()
 		f.restrictFolder("hr", nil)
 		b.StartTimer()
+	}
+}
+
+// BenchmarkBindManyFolders measures what the most rules add to the load of a knowledge base with 10,000 folders.
+func BenchmarkBindManyFolders(b *testing.B) {
+	f := newRuleFixture(new(testing.T))
+	for i := range MaxFolderRules {
+		f.restrictFolder(fmt.Sprint("/srv/staff/Person", i), f.only(fmt.Sprint("user:", i)))
+	}
+	for i := range 100_000 {
+		id := fmt.Sprint(i)
+		f.upload(id, fmt.Sprint("/srv/staff/Person", i/100, "/", i/10), nil)
+		f.finish(id, 1)
+	}
+
+	for b.Loop() {
+		f.bindAll(RootFolder)
 	}
 }
