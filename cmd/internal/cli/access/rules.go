@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -147,8 +148,8 @@ func NewExplainAccessCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain-access KB DOC",
 		Short: "Explain why a user can or cannot see a document",
-		Long: `Evaluates the document's access rule for a user, with their groups from the tenant's directory. The
-user also needs a role in the knowledge base, which this command does not check.`,
+		Long: `Evaluates the rules of the document and its folders for a user, with their groups from the tenant's
+directory. The user also needs a role in the knowledge base, which this command does not check.`,
 		Example: "  granary doc explain-access handbook salaries.md --user u17 --group ops",
 		Args:    cmdutil.ExactArgs("KB", "DOC"),
 	}
@@ -170,9 +171,15 @@ user also needs a role in the knowledge base, which this command does not check.
 			},
 		)
 		return out.Show(res, err, func() {
+			rule := rulePairs(res.GetRule())
+			if len(res.GetFolderRules()) > 0 { // the combined lists are no rule that has an id or documents
+				rule = slices.DeleteFunc(rule, func(p [2]string) bool { return p[0] == "rule" || p[0] == "documents" })
+			}
+
 			visible := output.YesNo(res.GetVisible())
 			out.Pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},
-				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rulePairs(res.GetRule())...))
+				{"folder", res.GetFolder()},
+				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rule...))
 		})
 	})
 	return cmd
