@@ -48,6 +48,7 @@ type mirror struct {
 	reads  chan struct{} // a semaphore of maxReads
 
 	accounts *accountSync
+	folders  *folderWatch
 	readers  *readerCheck   // nil if the source cannot tell who may read an item
 	gaps     connector.Gaps // of the listing
 
@@ -145,7 +146,7 @@ func (m *mirror) run() {
 		return
 	}
 	defer closeIdle()
-	m.groups = newGroupSync(m)
+	m.groups, m.folders = newGroupSync(m), newFolderWatch(m)
 	cursor, err := m.listWithRetries()
 	if err == nil && m.unreachable == nil {
 		err = m.syncHeldArchives()
@@ -155,6 +156,7 @@ func (m *mirror) run() {
 	}
 	if err == nil && m.unreachable == nil {
 		m.reportGaps()
+		m.folders.warnOfVanished()
 		m.groups.finish()
 		m.finishAccounts()
 	}
@@ -163,7 +165,7 @@ func (m *mirror) run() {
 	}
 	m.result.Notes = append(m.result.Notes, m.sourceWarnings...)
 	complete := err == nil && m.unreachable == nil
-	if complete {
+	if complete && !m.folders.isFull() { // a postponed item may still need the rule of a document that it replaces
 		for _, d := range m.goneDocuments() {
 			m.takeOver(d)
 			m.gone = append(m.gone, d.ID)
@@ -181,7 +183,7 @@ func (m *mirror) advance(next *kb.Checkpoint, cursor string, complete bool) {
 	full := !m.result.Incremental
 	next.NotBefore = m.notBefore
 	switch {
-	case complete && !m.unsettled:
+	case complete && !m.unsettled && !m.folders.isFull():
 		if next.Cursor = cursor; full {
 			next.Listed = m.begun
 		}
@@ -202,6 +204,7 @@ func (m *mirror) listWithRetries() (string, error) {
 	m.result.Incremental = m.canListChanges()
 	for attempt := 1; ; attempt++ {
 		cursor, err := m.listAndSync()
+		err = m.folders.release(err)
 		if err == nil && !m.isUnreachable() {
 			err = m.verifyUnlisted(m.syncAccess)
 		}
@@ -250,29 +253,42 @@ func (m *mirror) waitIfThrottled(err error, attempt int) bool {
 
 var errStopped = errors.New("sourcesync: the run has given up")
 
-// listAndSync hands the listed items to workers. All versions of one item go to the same worker, so the last counts.
+// listAndSync hands the listed items to workers.
 func (m *mirror) listAndSync() (cursor string, err error) {
-	var queues [workers]chan connector.Item
-	var running sync.WaitGroup
-	defer running.Wait()
-	for i := range queues {
-		queues[i] = make(chan connector.Item, queueSize)
-		defer close(queues[i])
-		running.Go(func() {
-			for item := range queues[i] {
-				m.syncItem(item)
-				m.done.Add(1)
-			}
-		})
-	}
-	seed := maphash.MakeSeed()
+	m.folders.reset()
+	send, wait := startWorkers(m.folders.syncOrHold)
+	defer wait()
+
 	return m.list(m.ctx, func(item connector.Item) error {
 		if m.isUnreachable() {
 			return errStopped
 		}
-		queues[maphash.String(seed, item.ID)%workers] <- item // a worker drains its queue even after a cancellation
+		send(item)
 		return nil
 	})
+}
+
+// startWorkers handles items in parallel. All versions of one item go to the same worker, so the last counts.
+func startWorkers(handle func(connector.Item)) (send func(connector.Item), wait func()) {
+	var queues [workers]chan connector.Item
+	var running sync.WaitGroup
+	for i := range queues {
+		queues[i] = make(chan connector.Item, queueSize)
+		running.Go(func() {
+			for item := range queues[i] { // even after a cancellation, so that send never blocks for good
+				handle(item)
+			}
+		})
+	}
+
+	seed := maphash.MakeSeed()
+	send = func(item connector.Item) { queues[maphash.String(seed, item.ID)%workers] <- item }
+	return send, func() {
+		for _, queue := range queues {
+			close(queue)
+		}
+		running.Wait()
+	}
 }
 
 // list calls visit for the source's changes or for all its items.

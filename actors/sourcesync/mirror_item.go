@@ -118,6 +118,12 @@ func (m *mirror) match(item connector.Item) (origin string, d *kb.Document, sele
 // syncItem brings an item's document up to date, and records the outcome.
 func (m *mirror) syncItem(item connector.Item) { m.sync(item, true) }
 
+// syncListed is syncItem that counts toward the run's progress.
+func (m *mirror) syncListed(item connector.Item) {
+	m.syncItem(item)
+	m.done.Add(1)
+}
+
 // syncAccess is syncItem for an item whose content is not known.
 func (m *mirror) syncAccess(item connector.Item) { m.sync(item, false) }
 

@@ -48,6 +48,11 @@ func ParseFolder(field, path string) (string, error) {
 // FolderOfOrigin returns the folder of a document that is neither an item of a connector nor a member of an archive.
 func FolderOfOrigin(origin string) string { return directoryOfOrigin(origin).folder() }
 
+// FolderOfItem returns the folder of a connector's item that has this path.
+func FolderOfItem(connector, path string) string {
+	return directory{connector: connector, path: dirName(path)}.folder()
+}
+
 // directory is the part of a document's description that decides its folder. Finding it allocates nothing.
 type directory struct {
 	connector, archive string // ids; path is relative to them
