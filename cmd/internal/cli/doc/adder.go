@@ -33,7 +33,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if err := ad.session.CheckRuleSupport(ctx, ad.template.GetAccess()); err != nil {
 		return err
 	}
-	if err := set.checkWithoutOrigin(ctx, ad.session, ad.template); err != nil {
+	if err := set.checkFolders(ctx, ad.session, ad.template); err != nil {
 		return err
 	}
 

@@ -3,11 +3,9 @@ package doc
 import (
 	"context"
 	"fmt"
-	"maps"
-	"path"
+	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect/v2"
 
@@ -19,50 +17,174 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The server applies the rules of folders. This file covers what only the client knows: that a directory was renamed,
-// which files a sync removes, and where a file is whose path is not sent.
+// The server applies the rules of folders. Only the client knows where a file is whose origin is not its path.
 
 // folderRules returns a folder with its rules, or nil if the server or the knowledge base can have none.
 func folderRules(ctx context.Context, s *cmdutil.Session, base, folder string) (*granaryv1.Folder, error) {
 	req := &granaryv1.ListFoldersRequest{KnowledgeBase: resource.KBName(base), Folder: folder, RulesOnly: true}
 	res, err := cmdutil.CallWithRetry(ctx, s, s.Rules.ListFolders, req)
 
-	// The call that adds the document reports a missing knowledge base or role.
-	switch connect.CodeOf(err) {
-	case connect.CodeUnimplemented, connect.CodeNotFound, connect.CodePermissionDenied:
-		return nil, nil
-	}
-	if cmdutil.ReasonOf(err) == apierror.ReasonUpgradeUnfinished {
+	if meansNoRules(err) {
 		return nil, nil
 	}
 	return res.GetFolder(), err
 }
 
+// meansNoRules includes a missing knowledge base or role, which the call that adds the document reports.
+func meansNoRules(err error) bool {
+	switch connect.CodeOf(err) {
+	case connect.CodeUnimplemented, connect.CodeNotFound, connect.CodePermissionDenied:
+		return true
+	}
+	return cmdutil.ReasonOf(err) == apierror.ReasonUpgradeUnfinished
+}
+
+// restrictedFolders returns the folders below the top level that have a rule. A caller who may not read rules gets
+// only the outermost ones.
+func restrictedFolders(ctx context.Context, s *cmdutil.Session, base string) (folders []string, _ error) {
+	req := &granaryv1.ListFoldersRequest{
+		KnowledgeBase: resource.KBName(base),
+		Recursive:     true,
+		PageSize:      cmdutil.PageSize,
+	}
+	isCovered := make(map[string]bool)
+	for page, err := range cmdutil.Pages(ctx, s, s.Rules.ListFolders, req) {
+		if meansNoRules(err) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		isCovered[kb.RootFolder] = page.GetFolder().GetRestricted()
+		for _, f := range page.GetFolders() { // parents come first
+			isCovered[f.GetPath()] = f.GetRestricted()
+			isOutermost := f.GetRestricted() && !isCovered[f.GetParent()]
+			if f.GetAccess() != nil || isOutermost && len(f.GetInherited()) == 0 {
+				folders = append(folders, f.GetPath())
+			}
+		}
+	}
+	return folders, nil
+}
+
+// namesReaders reports whether a rule can stand in for that of a folder. One that only denies cannot.
+func namesReaders(rule *granaryv1.AccessRule) bool {
+	isLimited := func(list *granaryv1.AllowList) bool { return !slices.Contains(list.GetPrincipals(), kb.Everyone) }
+	return rule != nil && (len(rule.GetDeny()) == 0 || slices.ContainsFunc(rule.GetAllow(), isLimited))
+}
+
+// directoriesOf returns the directory of a file, and for a symbolic link also that of its target.
+func directoriesOf(file string) []string {
+	if _, err := os.Readlink(file); err == nil {
+		return []string{filepath.Dir(file), filepath.Dir(cmdutil.RealPath(file))}
+	}
+	return []string{filepath.Dir(file)}
+}
+
+// checkFolders refuses files from restricted directories whose documents would be in other folders.
+func (set *sourceSet) checkFolders(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec) error {
+	if namesReaders(spec.GetAccess()) {
+		return nil
+	}
+	if err := set.checkWithoutOrigin(ctx, s, spec); err != nil {
+		return err
+	}
+
+	displaced := set.displacedFiles()
+	if len(displaced) == 0 {
+		return nil
+	}
+	restricted, err := restrictedFolders(ctx, s, spec.GetKnowledgeBase())
+	if err != nil {
+		return err
+	}
+
+	for _, d := range displaced {
+		// An admin may have given the target rules of its own instead.
+		lost, gained := coveringOnly(restricted, d.local, d.target), coveringOnly(restricted, d.target, d.local)
+		if len(lost) > len(gained) {
+			return &cmdutil.Failure{
+				Message: fmt.Sprintf("%s is in the restricted folder %s, but its document would be in %s",
+					d.file, lost[len(lost)-1], d.target),
+				Notes: []string{"restrict that folder too, or say who may read the file with --allow or --rule"},
+			}
+		}
+	}
+	return nil
+}
+
+// displacedFile is in one folder on the disk, and gets another through --origin or a symbolic link.
+type displacedFile struct{ file, local, target string }
+
+// displacedFiles returns one file for each such pair of folders.
+func (set *sourceSet) displacedFiles() (displaced []displacedFile) {
+	seen := make(map[[2]string]bool)
+	for _, src := range set.list {
+		if src.file == "" || src.from == "" {
+			continue
+		}
+		for _, dir := range directoriesOf(src.file) {
+			pair := [2]string{dir, parentOrigin(src.from)}
+			if seen[pair] {
+				continue
+			}
+			seen[pair] = true
+
+			if local, target := cmdutil.LocalFolder(dir), kb.FolderOfOrigin(src.from); local != target {
+				displaced = append(displaced, displacedFile{src.file, local, target})
+			}
+		}
+	}
+	return displaced
+}
+
+// coveringOnly returns the restricted folders that cover one folder, but not another.
+func coveringOnly(restricted []string, folder, other string) []string {
+	return slices.DeleteFunc(slices.Clone(restricted), func(r string) bool {
+		return !kb.FolderCovers(r, folder) || kb.FolderCovers(r, other)
+	})
+}
+
 // checkStaysRestricted refuses to take a file from a restricted directory to a folder that lacks its rules.
 func checkStaysRestricted(ctx context.Context, s *cmdutil.Session, base, file, target, why string) error {
-	from, err := folderRules(ctx, s, base, cmdutil.LocalFolder(filepath.Dir(file)))
+	for _, dir := range directoriesOf(file) {
+		folder, err := lostFolder(ctx, s, base, dir, target)
+		if err != nil {
+			return err
+		}
+		if folder != "" {
+			return &cmdutil.Failure{
+				Message: fmt.Sprintf("%s is in the restricted folder %s, but %s", file, folder, why),
+				Notes:   []string{"say who may read it with --allow or --rule"},
+			}
+		}
+	}
+	return nil
+}
+
+// lostFolder returns the folder of a directory if the target lacks one of its rules, or else "".
+func lostFolder(ctx context.Context, s *cmdutil.Session, base, dir, target string) (string, error) {
+	from, err := folderRules(ctx, s, base, cmdutil.LocalFolder(dir))
 	if !from.GetRestricted() {
-		return err
+		return "", err
 	}
 	to, err := folderRules(ctx, s, base, target)
 	if err != nil {
-		return err
+		return "", err
 	}
 
 	isLost := func(r *granaryv1.FolderRule) bool { return !kb.FolderCovers(r.GetFolder(), target) }
 	losesOwnRule := from.GetAccess() != nil && !kb.FolderCovers(from.GetPath(), target)
 	if to.GetRestricted() && !losesOwnRule && !slices.ContainsFunc(from.GetInherited(), isLost) {
-		return nil
+		return "", nil
 	}
-	return &cmdutil.Failure{
-		Message: fmt.Sprintf("%s is in the restricted folder %s, but %s", file, from.GetPath(), why),
-		Notes:   []string{"say who may read it with --allow or --rule"},
-	}
+	return from.GetPath(), nil
 }
 
 // checkWithoutOrigin is checkStaysRestricted for a file that is added with --id, which leaves out its path.
 func (set *sourceSet) checkWithoutOrigin(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec) error {
-	if len(set.list) != 1 || set.list[0].file == "" || set.list[0].from != "" || spec.GetAccess() != nil {
+	if len(set.list) != 1 || set.list[0].file == "" || set.list[0].from != "" {
 		return nil
 	}
 
@@ -80,7 +202,8 @@ func (set *sourceSet) checkWithoutOrigin(ctx context.Context, s *cmdutil.Session
 		s.Docs.GetDocument,
 		&granaryv1.GetDocumentRequest{Name: base + "/documents/" + src.id},
 	)
-	if d := res.GetDocument(); d.GetAccess() != nil || d.GetOrigin() != "" && isRestricted(d) {
+	if d := res.GetDocument(); d.GetAccess() != nil && spec.GetAccess() == nil ||
+		d.GetOrigin() != "" && len(d.GetRestrictedBy()) > 0 {
 		return nil
 	}
 	return refusal
@@ -88,118 +211,4 @@ func (set *sourceSet) checkWithoutOrigin(ctx context.Context, s *cmdutil.Session
 
 func isRestricted(d *granaryv1.Document) bool {
 	return d.GetAccess() != nil || len(d.GetRestrictedBy()) > 0
-}
-
-// renamedFolders returns the restricted folders whose directories have another path now, by that new path. A directory
-// counts as renamed if it is gone, and a file of it is in the same place of a directory that had no documents.
-func (p *planner) renamedFolders(steps []step) map[string]string {
-	occupied := make(map[string]bool)
-	for _, d := range p.known {
-		for folder := d.GetFolder(); folder != "" && !occupied[folder]; folder = kb.ParentFolder(folder) {
-			occupied[folder] = true
-		}
-	}
-	isGone := func(origin string) bool {
-		return isMissing(localPath(origin)) ||
-			slices.ContainsFunc(p.set.roots, func(root sourceRoot) bool { return root.missing(origin) })
-	}
-
-	renamed := make(map[string]string)
-	for _, s := range steps {
-		if s.oldOrigin == "" {
-			continue
-		}
-		for _, restricted := range s.doc.GetRestrictedBy() {
-			if kb.FolderCovers(restricted, kb.FolderOfOrigin(s.from)) {
-				continue
-			}
-
-			// Go up to the directory that has the rule, as long as both paths agree.
-			was, is := parentOrigin(s.oldOrigin), parentOrigin(s.from)
-			for kb.FolderCovers(restricted, kb.FolderOfOrigin(was)) && path.Base(was) == path.Base(is) && was != is {
-				was, is = parentOrigin(was), parentOrigin(is)
-			}
-			isSubfolder := kb.FolderCovers(restricted, kb.FolderOfOrigin(was))
-			if folder := kb.FolderOfOrigin(is + "/"); !isSubfolder && !occupied[folder] && isGone(was) {
-				renamed[folder] = restricted
-			}
-		}
-	}
-	return renamed
-}
-
-func parentOrigin(origin string) string { return origin[:max(0, strings.LastIndexByte(origin, '/'))] }
-
-// restrictRenamed gives renamed folders their rules, before any document moves there.
-func (ad *adder) restrictRenamed(ctx context.Context, renamed map[string]string) error {
-	for _, folder := range slices.Sorted(maps.Keys(renamed)) {
-		if err := ad.copyFolderRule(ctx, renamed[folder], folder); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (ad *adder) copyFolderRule(ctx context.Context, from, to string) error {
-	s := ad.session
-	source, err := folderRules(ctx, s, ad.kb, from)
-	if err != nil {
-		return err
-	}
-	target, err := folderRules(ctx, s, ad.kb, to)
-	rule := source.GetAccess() // nil if the caller may not read rules
-	if err != nil || target.GetAccess() != nil || rule == nil && target.GetRestricted() {
-		return err
-	}
-
-	refusal := &cmdutil.Failure{
-		Message: fmt.Sprintf("the restricted folder %s has moved to %s, which has no rule", from, to),
-		Notes: []string{fmt.Sprintf("ask an admin to run: granary folder set-access %s %s --allow PRINCIPAL",
-			resource.KBID(ad.kb), shellQuote(to))},
-	}
-	if rule == nil {
-		return refusal
-	}
-	if !strings.HasPrefix(rule.GetId(), "inline-") {
-		rule = &granaryv1.AccessRule{Id: rule.GetId()}
-	}
-
-	ad.show.note(fmt.Sprintf("the folder %s gets the rule of %s, which has moved there", to, from))
-	if ad.options.dryRun {
-		return nil
-	}
-
-	s.ExpectWarning(kb.EmptyFolderWarning(to))
-	_, err = cmdutil.CallWithRetry(ctx, s, s.Rules.SetFolderAccess, &granaryv1.SetFolderAccessRequest{
-		KnowledgeBase: ad.kb,
-		Folder:        to,
-		Change:        &granaryv1.SetFolderAccessRequest_Access{Access: rule},
-		RequestId:     cmdutil.RequestID(),
-	})
-	if connect.CodeOf(err) == connect.CodePermissionDenied {
-		return refusal
-	}
-	return err
-}
-
-// markSuccessors marks the new files that may be restricted ones which were both edited and renamed: those with the
-// directory or the name of a restricted file that is gone.
-func (todo *plan) markSuccessors() {
-	directories, names := make(map[string]bool), make(map[string]bool)
-	for _, d := range todo.missing {
-		if isRestricted(d) {
-			directories[parentOrigin(d.GetOrigin())], names[path.Base(d.GetOrigin())] = true, true
-		}
-	}
-
-	for i, s := range todo.steps {
-		todo.steps[i].mayBeSuccessor = s.isNew && (directories[parentOrigin(s.from)] || names[path.Base(s.from)])
-	}
-}
-
-// warnIfUnprotected uses the words of the server, so that a folder gets only one warning.
-func (ad *adder) warnIfUnprotected(s step, d *granaryv1.Document) {
-	if s.mayBeSuccessor && !isRestricted(d) && d.GetFolder() != "" {
-		ad.session.Warn(kb.UnprotectedFolderWarning(resource.KBID(ad.kb), d.GetFolder()))
-	}
 }

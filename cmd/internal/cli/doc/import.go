@@ -131,7 +131,7 @@ func (im *fileImport) run(ctx context.Context, s *cmdutil.Session, base string) 
 	if im.Access, err = im.rule.Rule(); err != nil {
 		return err
 	}
-	if im.Access == nil && im.Roles.Access == nil && !im.UpdateMetadata && im.path != "-" {
+	if !namesReaders(im.Access) && im.Roles.Access == nil && !im.UpdateMetadata && im.path != "-" {
 		if err := checkStaysRestricted(
 			ctx,
 			s,

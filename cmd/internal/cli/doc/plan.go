@@ -63,9 +63,12 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	}
 	out.missing = slices.DeleteFunc(out.missing, func(d *granaryv1.Document) bool { return moved[d] })
 	out.notes = p.notes
-	out.renamed = p.renamedFolders(out.steps)
 	out.markSuccessors()
-	return out, ctx.Err()
+	p.warnOfOpenCopies(out.missing)
+
+	var err error
+	out.renamed, err = p.renamedFolders(ctx, out.steps)
+	return out, cmp.Or(ctx.Err(), err)
 }
 
 // compare indexes the existing documents of the source folders, and finds those whose files no longer exist.

@@ -92,7 +92,7 @@ func fillDraft(
 	if err := s.CheckRuleSupport(ctx, template.GetAccess()); err != nil {
 		return err
 	}
-	if err := set.checkWithoutOrigin(ctx, s, template); err != nil {
+	if err := set.checkFolders(ctx, s, template); err != nil {
 		return err
 	}
 
