@@ -138,6 +138,10 @@ func (ad *adder) copyFolderRule(ctx context.Context, from, to string) error {
 	}
 	target, err := folderRules(ctx, s, ad.kb, to)
 	rule := source.GetAccess() // nil if the caller may not read rules
+	if own := target.GetAccess(); own != nil && rule != nil && own.GetId() != rule.GetId() {
+		s.Warn(fmt.Sprintf("The folder %q has moved to %q, which already has a different rule. That rule applies "+
+			"instead, and may admit more readers. Compare them with: granary folder list %s", from, to, resource.KBID(ad.kb)))
+	}
 	if err != nil || target.GetAccess() != nil || rule == nil && target.GetRestricted() {
 		return err
 	}
@@ -187,6 +191,50 @@ func (todo *plan) markSuccessors() {
 	}
 }
 
+// markStrays marks the new files in existing open folders that have the name of one which has left a restricted folder.
+// Their remedy is a rule for the file, not for its whole folder.
+func (p *planner) markStrays(todo *plan) {
+	left, isOpen := make(map[string]string), make(map[string]bool)
+	for _, d := range todo.missing {
+		if len(d.GetRestrictedBy()) > 0 {
+			left[path.Base(d.GetOrigin())] = d.GetFolder()
+		}
+	}
+	for origin, d := range p.known {
+		if !isRestricted(d) {
+			isOpen[parentOrigin(origin)] = true
+		}
+	}
+
+	for i, s := range todo.steps {
+		if s.isNew && isOpen[parentOrigin(s.from)] {
+			todo.steps[i].strayFrom = left[path.Base(s.from)]
+		}
+	}
+}
+
+// warnOfVanished names the restricted folders that a sync empties. Once their documents are deleted, nothing shows
+// that a later directory is the same one.
+func (p *planner) warnOfVanished(todo *plan) {
+	vanished := make(map[string]bool)
+	for _, d := range todo.missing {
+		for _, folder := range d.GetRestrictedBy() {
+			vanished[folder] = true
+		}
+	}
+	for _, folder := range todo.renamed {
+		delete(vanished, folder)
+	}
+
+	for _, folder := range slices.Sorted(maps.Keys(vanished)) {
+		isInside := func(s step) bool { return kb.FolderCovers(folder, kb.FolderOfOrigin(s.from)) }
+		if folder != kb.RootFolder && !slices.ContainsFunc(todo.steps, isInside) {
+			p.session.Warn(fmt.Sprintf("The synced files of the restricted folder %q are gone. Its rule covers only "+
+				"that path, so restrict any other path before they come back there.", folder))
+		}
+	}
+}
+
 // warnOfOpenCopies warns if files have left a restricted folder, and were already added elsewhere without a rule.
 func (p *planner) warnOfOpenCopies(missing []*granaryv1.Document) {
 	wasRestricted := make(map[string]bool) // by content hash
@@ -205,7 +253,13 @@ func (p *planner) warnOfOpenCopies(missing []*granaryv1.Document) {
 
 // warnIfUnprotected uses the words of the server, so that a folder gets only one warning.
 func (ad *adder) warnIfUnprotected(s step, d *granaryv1.Document) {
-	if s.mayBeSuccessor && !isRestricted(d) && d.GetFolder() != "" {
+	switch {
+	case isRestricted(d) || d.GetFolder() == "":
+	case s.strayFrom != "":
+		ad.session.Warn(fmt.Sprintf("The file %q is unrestricted, but may have come from the restricted folder %q. "+
+			"To restrict it, run: granary doc set-access %s %s --allow PRINCIPAL",
+			d.GetDisplayName(), s.strayFrom, resource.KBID(ad.kb), path.Base(d.GetName())))
+	case s.mayBeSuccessor:
 		ad.session.Warn(kb.UnprotectedFolderWarning(resource.KBID(ad.kb), d.GetFolder()))
 	}
 }

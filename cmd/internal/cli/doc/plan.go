@@ -21,7 +21,8 @@ type step struct {
 	isMoved   bool                // whether a batch has already moved doc
 	isNew     bool                // whether the source is known to have no document
 
-	mayBeSuccessor bool // see [plan.markSuccessors]
+	mayBeSuccessor bool   // see [plan.markSuccessors]
+	strayFrom      string // see [planner.markStrays]
 }
 
 // plan lists the changes that bring a knowledge base in sync with local folders.
@@ -64,6 +65,7 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	out.missing = slices.DeleteFunc(out.missing, func(d *granaryv1.Document) bool { return moved[d] })
 	out.notes = p.notes
 	out.markSuccessors()
+	p.markStrays(out)
 	p.warnOfOpenCopies(out.missing)
 
 	var err error

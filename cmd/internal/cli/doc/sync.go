@@ -72,6 +72,7 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 		}
 	}
 
+	p.warnOfVanished(todo)
 	for _, note := range todo.notes {
 		ad.show.note(note)
 	}
