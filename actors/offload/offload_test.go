@@ -251,9 +251,12 @@ func TestSearchesOnAHelperComeFirst_A10(t *testing.T) {
 
 func TestAHelperIsSharedFairlyAndBoundsEachTenant_A10_B3(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, c *testCluster) {
+		var mu sync.Mutex
 		var order []string
 		c.workers[0].work = func(ctx context.Context, tenant string) error {
+			mu.Lock()
 			order = append(order, tenant)
+			mu.Unlock()
 			return takeASecond(ctx, tenant)
 		}
 
