@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -124,19 +125,31 @@ func (set *sourceSet) displacedFiles() (displaced []displacedFile) {
 		if src.file == "" || src.from == "" {
 			continue
 		}
-		for _, dir := range directoriesOf(src.file) {
+		for _, dir := range directoriesOf(cmp.Or(src.typedFile, src.file)) {
 			pair := [2]string{dir, parentOrigin(src.from)}
 			if seen[pair] {
 				continue
 			}
 			seen[pair] = true
 
-			if local, target := cmdutil.LocalFolder(dir), kb.FolderOfOrigin(src.from); local != target {
-				displaced = append(displaced, displacedFile{src.file, local, target})
+			for _, local := range localFolders(dir) {
+				if target := kb.FolderOfOrigin(src.from); local != target {
+					displaced = append(displaced, displacedFile{src.file, local, target})
+				}
 			}
 		}
 	}
 	return displaced
+}
+
+// localFolders returns the folder of a directory, and that of its path as it was typed, because a restricted directory
+// may have been replaced by a symbolic link.
+func localFolders(dir string) []string {
+	folders := []string{cmdutil.LocalFolder(dir)}
+	if typed, err := filepath.Abs(dir); err == nil {
+		folders = append(folders, kb.FolderOfOrigin(sources.Origin(typed)+"/"))
+	}
+	return slices.Compact(folders)
 }
 
 // coveringOnly returns the restricted folders that cover one folder, but not another.

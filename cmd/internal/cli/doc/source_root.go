@@ -17,6 +17,7 @@ import (
 
 // sourceRoot is a local folder that sources are read from.
 type sourceRoot struct {
+	typed string // the directory as the user gave it, with its symbolic links
 	dir   string // absolute path with symbolic links resolved
 	base  string // origin of the folder, with a trailing slash
 	whole bool   // the whole folder is added, not only single files in it

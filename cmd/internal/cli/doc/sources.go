@@ -32,6 +32,7 @@ type source struct {
 	data []byte // buffered standard input
 	err  error  // why it cannot be added
 
+	typedFile  string            // file, before symbolic links to directories were resolved
 	slackUsers slackexport.Users // for a file of messages in an extracted Slack export
 
 	named bool   // the name was set with --name, not derived from a path
@@ -125,7 +126,7 @@ func (set *sourceSet) addPath(arg string, recursive bool) {
 // addRoot registers dir as a root. whole is false if only single files in it are added.
 func (set *sourceSet) addRoot(dir string, whole bool) sourceRoot {
 	p := newSourceRoot(dir, set.origin)
-	p.whole = whole
+	p.whole, p.typed = whole, dir
 	for i, existing := range set.roots {
 		if existing.base == p.base {
 			set.roots[i].whole = existing.whole || whole
@@ -208,6 +209,7 @@ func (set *sourceSet) addFile(p sourceRoot, rel, name string) {
 		id:         sources.ID(name),
 		from:       p.origin(rel),
 		file:       file,
+		typedFile:  filepath.Join(p.typed, rel),
 		slackUsers: set.slack.usersFor(file),
 	})
 }
