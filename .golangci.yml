@@ -308,7 +308,7 @@ linters:
           list-mode: lax
           allow:
             - granary.dev/granary/deploy/acceptance/recording
-            - granary.dev/granary/internal/pipeline/answer/answertest
+            - granary.dev/granary/internal/llm/llmtest
             - granary.dev/granary/internal/testkit
           deny:
             - {pkg: granary.dev/granary, desc: "scenarios know only the built binary"}

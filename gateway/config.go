@@ -119,7 +119,7 @@ type TenantAPI struct {
 	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
 	MultiSearcher search.MultiSearcher
 	// Answers is the server's LLM, which answers for tenants without their own; nil: none is configured.
-	Answers answering.LLM
+	Answers *answering.LLM
 	// TenantLLMs calls the LLMs of tenants; nil: the operator forbids them.
 	TenantLLMs search.TenantLLMs
 	// AnswersAtOnce limits a tenant's concurrent answers; 0: no limit.

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/vision"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -199,21 +199,21 @@ func (c *chunkSummary) addDescriptions(out *granaryv1.EstimateDraftResponse, lim
 	for _, tokens := range c.figureTokens[:min(len(c.figureTokens), limit)] {
 		out.DescriptionCount++
 		out.LlmInputTokens += int64(tokens)
-		out.LlmOutputTokens += answer.TypicalDescriptionTokens
+		out.LlmOutputTokens += vision.TypicalDescriptionTokens
 	}
 }
 
 // addVision adds the cost of having the LLM read the source's pages to an estimate.
-func (c *chunkSummary) addVision(out *granaryv1.EstimateDraftResponse, vision ingest.Vision) {
+func (c *chunkSummary) addVision(out *granaryv1.EstimateDraftResponse, reading ingest.Vision) {
 	pages := c.hardPages
-	if vision.AllPages {
+	if reading.AllPages {
 		pages += c.otherPages
 	}
-	pages = min(pages, vision.MaxPages)
+	pages = min(pages, reading.MaxPages)
 
 	out.VisionPageCount += int32(pages)
-	out.LlmInputTokens += int64(pages * answer.PageInputTokens())
-	out.LlmOutputTokens += int64(pages * answer.TypicalPageTokens)
+	out.LlmInputTokens += int64(pages * vision.PageInputTokens())
+	out.LlmOutputTokens += int64(pages * vision.TypicalPageTokens)
 }
 
 // embeddingLoad is the part of a source that must be embedded.

@@ -10,8 +10,9 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/vision"
 )
 
 // Keys of the derived text. A figure's id leads to the hash of its picture, so that a reindex renders nothing. The
@@ -86,7 +87,7 @@ type describing struct {
 // pendingPicture is a picture that needs a description.
 type pendingPicture struct {
 	hash string
-	answer.Picture
+	vision.Picture
 }
 
 // render returns the pictures of figure blocks that need a description, each once.
@@ -130,7 +131,7 @@ func (d *describing) renderUndescribed(
 	var requests []pipeline.ImageRequest
 	for _, block := range blocks {
 		if id := d.parsed.Blocks[block].Figure.ID; d.storedDescription(id) == "" {
-			requests = append(requests, pipeline.ImageRequest{FigureID: id, MaxSize: answer.ImageSize})
+			requests = append(requests, pipeline.ImageRequest{FigureID: id, MaxSize: llm.ImageSize})
 		}
 	}
 	if len(requests) == 0 || d.isStopped() || d.isFull() {

@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/vision"
 )
 
 // distinctFigures returns the indexes of the figure blocks, without those that repeat the id of an earlier one.
@@ -22,9 +22,9 @@ func distinctFigures(parsed *pipeline.Parsed) (blocks []int) {
 }
 
 // pictureOf returns what the document says about the figure block with an index.
-func pictureOf(parsed *pipeline.Parsed, index int) answer.Picture {
+func pictureOf(parsed *pipeline.Parsed, index int) vision.Picture {
 	figure := parsed.Blocks[index]
-	p := answer.Picture{
+	p := vision.Picture{
 		Title:   parsed.Title,
 		Caption: strings.TrimPrefix(parsed.Text[figure.Start:figure.End], pipeline.FigureMarker),
 		Before:  parsed.Text[:figure.Start],

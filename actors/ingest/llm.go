@@ -8,14 +8,14 @@ import (
 
 	"granary.dev/granary/actors/offload"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/vision"
 )
 
 // Describer has a tenant's LLM describe pictures and read pages.
 type Describer interface {
 	// Describe returns one line of text. After a *[DescribeError] the document goes on without it. Any other error
 	// fails the run.
-	Describe(ctx context.Context, tenant string, p answer.Picture) (string, error)
+	Describe(ctx context.Context, tenant string, p vision.Picture) (string, error)
 	// ReadPage returns the transcription of a page. Its errors are those of Describe.
 	ReadPage(ctx context.Context, tenant string, page pipeline.Image) (string, error)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 )
 
 // sixth is the prefix of the sixth release's fixtures; see the README there.
@@ -37,7 +37,7 @@ func TestSixthReleasesDataOpens_I5(t *testing.T) {
 
 // startLLM starts the LLM that answers the member's question, and returns its settings.
 func startLLM(t *testing.T) string {
-	llm := answertest.Start(t, savedAnswer+" [1].")
+	llm := llmtest.Start(t, savedAnswer+" [1].")
 	const answers = "answers: {provider: openai, model: m, url: %q, api_key_file: %q}\n"
 	return fmt.Sprintf(answers, llm.URL, llm.KeyFile)
 }

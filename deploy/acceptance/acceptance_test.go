@@ -15,7 +15,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testbinary"
 )
 
@@ -34,7 +34,7 @@ type suite struct {
 	repository string
 	binary     string // a link named granary, alone in its directory
 	config     string // the configuration file of all servers
-	llm        *answertest.Server
+	llm        *llmtest.Server
 	shared     *server
 }
 
@@ -85,14 +85,14 @@ func newSuite(t *testing.T) *suite {
 		repository: repository,
 		binary:     filepath.Join(t.TempDir(), "granary"),
 		config:     filepath.Join(dir, "granary.yaml"),
-		llm:        answertest.Start(t, llmAnswer),
+		llm:        llmtest.Start(t, llmAnswer),
 	}
 
 	key := filepath.Join(dir, "llm-key")
 	config := fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n", s.llm.URL, key)
 	if err := errors.Join(
 		os.Symlink(built, s.binary),
-		os.WriteFile(key, []byte(answertest.Key), 0o600),
+		os.WriteFile(key, []byte(llmtest.Key), 0o600),
 		os.WriteFile(s.config, config, 0o600),
 	); err != nil {
 		t.Fatal(err)

@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 	"testing"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // modelConfig returns a configuration file for a server whose LLM always writes the same answer.
 func modelConfig(t *testing.T) string {
 	t.Helper()
-	model, dir := answertest.Start(t, "It lasts twelve weeks [1]. Enjoy it."), t.TempDir()
+	model, dir := llmtest.Start(t, "It lasts twelve weeks [1]. Enjoy it."), t.TempDir()
 	config, key := filepath.Join(dir, "granary.yaml"), filepath.Join(dir, "key")
-	if err := errors.Join(os.WriteFile(key, []byte(answertest.Key), 0o600),
+	if err := errors.Join(os.WriteFile(key, []byte(llmtest.Key), 0o600),
 		os.WriteFile(config, fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n",
 			model.URL, key), 0o600)); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 
 	goclient "granary.dev/granary/client"
 	"granary.dev/granary/client/bodylimit"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -39,15 +39,15 @@ func TestStreamsFlowThroughNginx_O5(t *testing.T) {
 	findNginx(t)
 
 	// The LLM never finishes, so a proxy that waits for the end of a response passes nothing on.
-	llm := answertest.Start(t, "")
-	llm.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
-		answertest.Begin(w)
-		answertest.Piece(w, "It lasts a whole season [1]. And ")
+	llm := llmtest.Start(t, "")
+	llm.SetHandler(func(w http.ResponseWriter, r *http.Request, _ llmtest.Request) {
+		llmtest.Begin(w)
+		llmtest.Piece(w, "It lasts a whole season [1]. And ")
 		<-r.Context().Done()
 	})
 
 	u := behindDefaultNginx(t, newUser(t, "--allow-loopback"))
-	u.run(0, answertest.Key, "llm", "set", "--url", llm.URL, "--model", "small", "--api-key-file", "-")
+	u.run(0, llmtest.Key, "llm", "set", "--url", llm.URL, "--model", "small", "--api-key-file", "-")
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "", "doc", "add", "handbook", "docs/leave.md", "--wait")
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 )
 
 // The people of the team tutorial and of the production guide, and the passwords that they choose.
@@ -34,7 +34,7 @@ type production struct {
 	*guideMachine
 	step   func(heading string, n int) string // the code blocks of the guide
 	server *server
-	llm    *answertest.Server
+	llm    *llmtest.Server
 
 	url    string       // of nginx
 	client *http.Client // trusts its certificate
@@ -52,7 +52,7 @@ func deployTeamTutorial(t *testing.T) *production {
 	p := &production{
 		guideMachine: m,
 		step:         m.readGuide("guides/production.md"),
-		llm:          answertest.Start(t, "Hotels are refunded up to 130 euros a night [1]."),
+		llm:          llmtest.Start(t, "Hotels are refunded up to 130 euros a night [1]."),
 	}
 	p.followTeamTutorial()
 
@@ -94,7 +94,7 @@ func (p *production) followTeamTutorial() {
 		granary kb create handbook
 		granary doc add handbook travel.md --wait
 		granary doc add handbook board.md --wait --allow group:board
-		granary member add %s`, p.url, answertest.Key, p.llm.URL, tutorialMember))
+		granary member add %s`, p.url, llmtest.Key, p.llm.URL, tutorialMember))
 	p.acceptInvitation(invitation, tutorialPassword)
 
 	p.apiKey = strings.TrimSpace(p.run("granary key create app --role viewer 2>/dev/null"))

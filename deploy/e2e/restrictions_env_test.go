@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/connector/connectortest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	"granary.dev/granary/internal/testkit/oidctest"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -69,7 +69,7 @@ func (r typedRule) flags() (flags []string) {
 // restrictionEnv is a server with an LLM, a website, and the files that routes upload. Its tests run one at a time.
 type restrictionEnv struct {
 	user
-	llm   *answertest.Server
+	llm   *llmtest.Server
 	idp   *oidctest.Provider // the tenant's own
 	site  string
 	rules []typedRule
@@ -81,7 +81,7 @@ type restrictionEnv struct {
 }
 
 func newRestrictionEnv(t *testing.T) *restrictionEnv {
-	env := &restrictionEnv{llm: answertest.Start(t, "It is so [1]."), tokens: map[string]string{}}
+	env := &restrictionEnv{llm: llmtest.Start(t, "It is so [1]."), tokens: map[string]string{}}
 	env.appTokens = map[string]string{}
 	env.site = connectortest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" {
@@ -99,7 +99,7 @@ func newRestrictionEnv(t *testing.T) *restrictionEnv {
 
 	dir := t.TempDir()
 	files := map[string]string{
-		"key": answertest.Key,
+		"key": llmtest.Key,
 		"granary.yaml": fmt.Sprintf("answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n",
 			env.llm.URL, filepath.Join(dir, "key")),
 		"folder/pay.md": "The text of a file.",

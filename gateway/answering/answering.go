@@ -13,7 +13,9 @@ import (
 	"context"
 	"time"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/internal/llm"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -50,9 +52,9 @@ type Job struct {
 	Assistants Assistants
 
 	Backend  Backend
-	LLM      LLM
+	LLM      *LLM
 	Listener Listener
-	Used     *TokenUsage
+	Used     *llm.Usage
 }
 
 // Result is how an answer ended.
@@ -63,6 +65,8 @@ type Result struct {
 
 // Run answers the question.
 func (j *Job) Run(ctx context.Context) (Result, error) {
+	defer func() { j.LLM.metrics.AddTokens(j.Used.Input, j.Used.Output) }()
+
 	// The question is searched first, so that a request that may not search, or has a bad filter, costs no call of the LLM.
 	first, err := j.searchQuestion(ctx)
 	if err != nil {
@@ -91,19 +95,19 @@ func (j *Job) Run(ctx context.Context) (Result, error) {
 	}
 
 	end := j.check(plan, written)
-	j.LLM.RecordOutcome(end.GetOutcome(), time.Since(began))
+	j.LLM.metrics.Ended(end.GetOutcome(), time.Since(began))
 	return Result{End: end, FirstSearch: first}, nil
 }
 
-func (j *Job) question(instructions string) Question {
+func (j *Job) question(instructions string) prompts.Question {
 	now, _ := evidence.Now(j.Request) // Ask has rejected an invalid zone
-	return Question{
+	return prompts.Question{
 		Text:         j.Request.GetQuestion(),
 		History:      j.Request.GetHistory(),
 		Instructions: instructions,
 		Style:        j.Request.GetStyle(),
 		MaxTokens:    int(j.Request.GetMaxTokens()),
-		Now:          now,
-		Used:         j.Used,
+		Today:        now,
+		Usage:        j.Used,
 	}
 }

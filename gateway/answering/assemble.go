@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/passages"
-	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -32,7 +32,7 @@ func (c *Context) Found() *v1.SearchResponse {
 // assemble decides what the LLM reads. All passages share the budget of one prompt, in this order: what the question
 // asks for by name, date or calculation, the hits with what the previous answer cited, and the text around the hits.
 // Only a whole document may take several prompts.
-func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context, error) {
+func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking) (*Context, error) {
 	c := &Context{
 		Evidence: evidence.New(j.Backend, j.Request, ranked.search),
 		Queries:  ranked.queries,
@@ -45,7 +45,7 @@ func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context
 	c.Complete(ctx, question, plan.Intent, budget)
 
 	if !j.usesResearch(c) {
-		c.Calculate(ctx, question, plan.Intent, budget, j.LLM.SQLWriter(ctx, j.questionFor(c), c.Evidence))
+		c.Calculate(ctx, question, plan.Intent, budget, j.sqlWriter(ctx, c))
 	} else if err := j.research(ctx, c); err != nil {
 		return nil, err
 	}
@@ -81,27 +81,26 @@ func (j *Job) expand(c *Context, ranked ranking) {
 	c.Hits = slices.Concat(c.Hits, slices.DeleteFunc(passages.Expand(kept), isChosen))
 
 	if len(c.Hits) > chosen {
-		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(j.questionFor(c), c.Evidence))]
+		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(questionWith(j.questionFor(c), c.Evidence)))]
 	}
 	c.Optional = len(c.Hits) - chosen
 }
 
-func (j *Job) usesResearch(c *Context) bool {
-	isDefault := j.Request.Research == nil && settingsOf(c.search).GetResearch()
-	return !c.Summary && (j.Request.GetResearch() || isDefault)
+// sqlWriter returns a function that asks the LLM for a query over tables.
+func (j *Job) sqlWriter(ctx context.Context, c *Context) evidence.SQLWriter {
+	return func(tables, failure string) (string, bool) {
+		sql := j.LLM.WriteSQL(ctx, j.question(""), prompts.SQLRequest{Tables: tables, Failure: failure})
+		c.report(sql.Fallback)
+		return sql.Query, !sql.Needless
+	}
 }
 
-// research lets the LLM choose the passages with tools.
-func (j *Job) research(ctx context.Context, c *Context) error {
-	r, err := c.Research(j.Backend.AdmitStep, j.Listener.Step)
-	if err != nil {
-		return err
+// report adds a fallback, if there was one, to the message of the answer.
+func (c *Context) report(f prompts.Fallback) {
+	switch {
+	case f.Partial:
+		c.Gaps = append(c.Gaps, f.Message)
+	case f.Message != "":
+		c.Notes = append(c.Notes, f.Message)
 	}
-
-	if err = j.LLM.Research(ctx, j.questionFor(c), r); apierror.Is(err, apierror.ReasonCallLimit) {
-		c.Gaps = append(c.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete.")
-		err = nil
-	}
-	c.steps = r.Steps
-	return cmp.Or(err, j.Backend.Reauthenticate(ctx))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -36,7 +37,7 @@ func (j *Job) involved(found *v1.SearchResponse, passages []*v1.Hit) (out []Assi
 
 // questionFor returns the question with the instructions that apply to a context. Those of the request replace all
 // others.
-func (j *Job) questionFor(c *Context) Question {
+func (j *Job) questionFor(c *Context) prompts.Question {
 	if own := j.Request.GetInstructions(); own != "" {
 		return j.question(own)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -16,7 +17,7 @@ type draft struct {
 	end     *v1.AnswerEnd
 	// isWithheld means that the LLM refused, and that the listener has not got the passages.
 	isWithheld bool
-	refusal    string // see [Rephrased.Refusal]
+	refusal    string // see [prompts.Rephrased.Refusal]
 }
 
 // generate has the LLM write its statements. If the context is provisional, the listener gets it only with the first
@@ -51,7 +52,7 @@ func (j *Job) generate(ctx context.Context, c *Context, isProvisional bool) (dra
 		}
 		return j.Listener.Statement(s)
 	}}
-	end, err := j.LLM.Answer(ctx, j.questionFor(c), c.Evidence, filter.add)
+	end, err := j.write(ctx, c, filter.add)
 	if err != nil {
 		// A client can still show the passages if the LLM is unavailable.
 		return draft{}, cmp.Or(err, announce())
@@ -66,14 +67,14 @@ func (j *Job) generate(ctx context.Context, c *Context, isProvisional bool) (dra
 }
 
 // check completes the end of an answer with what the reader must know to judge it.
-func (j *Job) check(plan Plan, written draft) *v1.AnswerEnd {
+func (j *Job) check(plan prompts.Plan, written draft) *v1.AnswerEnd {
 	end, c := written.end, written.context
 	if end.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
 		end.Refusal = cmp.Or(j.ownRefusal(c), written.refusal)
 	}
 
 	sentences := slices.Concat([]string{cmp.Or(end.GetRefusal(), end.GetMessage())}, c.Gaps, c.Notes)
-	end.Message = strings.TrimSpace(strings.Join(append(sentences, plan.Note), " "))
+	end.Message = strings.TrimSpace(strings.Join(append(sentences, plan.Fallback.Message), " "))
 	end.Partial = len(c.Gaps) > 0
 
 	end.InputTokens, end.OutputTokens, end.TokensEstimated = j.Used.Input, j.Used.Output, j.Used.Estimated

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/passages"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -15,12 +16,10 @@ func (c *Context) allowsSecondSearch() bool {
 }
 
 // searchAgain follows a refusal with a search in the LLM's words. The refusal stands if that finds nothing new.
-func (j *Job) searchAgain(ctx context.Context, plan Plan, first *v1.SearchResponse, refused draft) (draft, error) {
+func (j *Job) searchAgain(ctx context.Context, plan prompts.Plan, first *v1.SearchResponse, refused draft) (draft, error) {
 	seen := refused.context
 	rephrased := j.LLM.Rephrase(ctx, j.question(""), seen.Queries, languagesOf(seen.Hits))
-	if rephrased.Note != "" {
-		seen.Notes = append(seen.Notes, rephrased.Note)
-	}
+	seen.report(rephrased.Fallback)
 
 	// Two calls of the LLM may have taken minutes.
 	if err := j.Backend.Reauthenticate(ctx); err != nil {
@@ -39,7 +38,7 @@ func (j *Job) searchAgain(ctx context.Context, plan Plan, first *v1.SearchRespon
 
 	ranked := j.fuse(first, results, seen.Queries)
 	isNew := func(h *v1.Hit) bool { return !passages.Contains(seen.Hits, h) }
-	if !slices.ContainsFunc(ranked.search.GetHits(), isNew) || j.Used.isSpent() {
+	if !slices.ContainsFunc(ranked.search.GetHits(), isNew) || !j.Used.Allows(1) {
 		refused.refusal = rephrased.Refusal
 		return refused, j.Listener.Found(seen)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -204,9 +204,9 @@ func TestATenantsTokensAreCountedAndCapped_L6(t *testing.T) {
 		used() != 333 {
 		t.Errorf("research near the cap used %d: %s", used(), got.all)
 	}
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-		answertest.Begin(out)
-		answertest.Piece(out, "It breaks [1]. Off")
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+		llmtest.Begin(out)
+		llmtest.Piece(out, "It breaks [1]. Off")
 	})
 	w.ask(w.Clients, &v1.AskRequest{Question: question})
 	if metric := w.Metrics(t).Sum("granary_answer_tokens_total"); used() < 500 || int64(metric) != used() {

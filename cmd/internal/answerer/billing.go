@@ -6,11 +6,11 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/storeapi"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/llm"
 )
 
-// BillServerLLM returns the [answer.Config.OnCall] of the server's LLM.
-func BillServerLLM(consumed storeapi.ConsumptionFunc) func(context.Context, time.Time, answer.Usage) {
+// BillServerLLM returns the [llm.Config.OnCall] of the server's LLM.
+func BillServerLLM(consumed storeapi.ConsumptionFunc) func(context.Context, time.Time, llm.Usage) {
 	return tokenMeters{
 		consumed:  consumed,
 		input:     storeapi.MeterLLMInput,
@@ -19,8 +19,8 @@ func BillServerLLM(consumed storeapi.ConsumptionFunc) func(context.Context, time
 	}.record
 }
 
-// billOwnLLM returns the [answer.Config.OnCall] of a tenant's own LLM.
-func billOwnLLM(consumed storeapi.ConsumptionFunc) func(context.Context, time.Time, answer.Usage) {
+// billOwnLLM returns the [llm.Config.OnCall] of a tenant's own LLM.
+func billOwnLLM(consumed storeapi.ConsumptionFunc) func(context.Context, time.Time, llm.Usage) {
 	return tokenMeters{
 		consumed:  consumed,
 		input:     storeapi.MeterOwnLLMInput,
@@ -35,7 +35,7 @@ type tokenMeters struct {
 	input, output, estimated storeapi.Meter
 }
 
-func (m tokenMeters) record(ctx context.Context, began time.Time, used answer.Usage) {
+func (m tokenMeters) record(ctx context.Context, began time.Time, used llm.Usage) {
 	tenant := payerOf(ctx)
 
 	// An estimate can be too high, so it stays apart from what the provider has reported.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -23,7 +23,7 @@ func (w *testEnv) bill(tenant string) *v1.UsageFigures {
 }
 
 // useLLMInEveryWay returns the number of answers. It fails unless llm has had a request of each kind.
-func (w *testEnv) useLLMInEveryWay(llm *answertest.Server, figureWidth int) int64 {
+func (w *testEnv) useLLMInEveryWay(llm *llmtest.Server, figureWidth int) int64 {
 	llm.SetHandler(see)
 	w.add(fmt.Sprint("wiring", figureWidth), illustrated(figureWidth), asMarkdown)
 
@@ -61,7 +61,7 @@ func TestO5_EveryCallOfAnLLMIsBilledToWhoeverPaysForIt(t *testing.T) {
 	serverCalls := int64(len(w.llm.Requests()))
 	w.answerOf(w.otherTenant())
 
-	own := answertest.Start(t, "")
+	own := llmtest.Start(t, "")
 	w.connect(w.Clients, own)
 	answers += w.useLLMInEveryWay(own, 302)
 	w.check(w.LLMs.TestLlm(t.Context(), &v1.TestLlmRequest{}))
@@ -89,9 +89,9 @@ func TestO5_EveryCallOfAnLLMIsBilledToWhoeverPaysForIt(t *testing.T) {
 
 func TestO5_UnreportedTokensAndFailedAnswersAreNotBilledAsSuch(t *testing.T) {
 	w := startForTenantLLMs(t)
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-		answertest.Begin(out)
-		answertest.Piece(out, "It is so [1]. And the stream bre")
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+		llmtest.Begin(out)
+		llmtest.Piece(out, "It is so [1]. And the stream bre")
 	})
 	if got := w.ask(w.Clients, &v1.AskRequest{Question: hoursQuestion}); got.reason == "" {
 		t.Fatalf("the answer has succeeded: %s", got.all)

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -144,12 +144,12 @@ func TestL9_AModelWithASmallWindowStillGetsAllHits(t *testing.T) {
 	t.Parallel()
 	w := start(t, node.AnswersConfig{})
 	w.add("winter.md", checklist())
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 		if stepsIn(q.Prompt()) > 2 {
 			http.Error(out, `{"error": {"code": "context_length_exceeded"}}`, http.StatusBadRequest)
 			return
 		}
-		answertest.Whole(out, "It is so [1].")
+		llmtest.Whole(out, "It is so [1].")
 	})
 
 	got := w.ask(w.Clients, &v1.AskRequest{Question: "Who has the boiler or D7?", Retrieval: keywordSettings()})

@@ -16,8 +16,9 @@ import (
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/vision"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -39,9 +40,9 @@ const (
 
 // DescriberConfig configures a [Describer].
 type DescriberConfig struct {
-	Server      *answer.Writer // nil: the server has no LLM
-	Concurrency int            // of all calls of Server
-	Tenants     *Tenants       // nil: tenants' own LLMs are forbidden
+	Server      *llm.Client // nil: the server has no LLM
+	Concurrency int         // of all calls of Server
+	Tenants     *Tenants    // nil: tenants' own LLMs are forbidden
 	// AskTenant calls a tenant's grain. It separates the tenant's refusal from a failure to reach it.
 	AskTenant func(ctx context.Context, tenant string, m *nodev1.TenantCall) (r *nodev1.TenantReply, refusal, err error)
 	Metrics   *metrics.Answers // may be nil
@@ -71,16 +72,16 @@ func NewDescriber(cfg DescriberConfig) *Describer {
 type imageTask struct {
 	failure string // the log message
 	tokens  int    // estimated, of input and output
-	call    func(context.Context, *answer.Writer, *answer.Usage) (string, error)
+	call    func(context.Context, *llm.Client, *llm.Usage) (string, error)
 }
 
 // Describe implements [ingest.Describer].
-func (d *Describer) Describe(ctx context.Context, tenant string, p answer.Picture) (string, error) {
+func (d *Describer) Describe(ctx context.Context, tenant string, p vision.Picture) (string, error) {
 	return d.run(ctx, tenant, imageTask{
 		failure: "failed to describe a figure",
-		tokens:  p.InputTokens() + answer.TypicalDescriptionTokens,
-		call: func(ctx context.Context, w *answer.Writer, used *answer.Usage) (string, error) {
-			return w.Describe(ctx, p, used)
+		tokens:  p.InputTokens() + vision.TypicalDescriptionTokens,
+		call: func(ctx context.Context, model *llm.Client, used *llm.Usage) (string, error) {
+			return vision.Describe(ctx, model, p, used)
 		},
 	})
 }
@@ -89,9 +90,9 @@ func (d *Describer) Describe(ctx context.Context, tenant string, p answer.Pictur
 func (d *Describer) ReadPage(ctx context.Context, tenant string, page pipeline.Image) (string, error) {
 	return d.run(ctx, tenant, imageTask{
 		failure: "failed to read a page",
-		tokens:  answer.PageInputTokens() + answer.TypicalPageTokens,
-		call: func(ctx context.Context, w *answer.Writer, used *answer.Usage) (string, error) {
-			return w.ReadPage(ctx, page, used)
+		tokens:  vision.PageInputTokens() + vision.TypicalPageTokens,
+		call: func(ctx context.Context, model *llm.Client, used *llm.Usage) (string, error) {
+			return vision.ReadPage(ctx, model, page, used)
 		},
 	})
 }
@@ -115,7 +116,7 @@ func (d *Describer) run(ctx context.Context, tenant string, task imageTask) (str
 		return "", err
 	}
 	defer own.descriptions.Release(1)
-	return task.run(ctx, own.writer, own.log, nil)
+	return task.run(ctx, own.model, own.log, nil)
 }
 
 // ownClient returns the client of a tenant's own LLM, or nil if it has none.
@@ -150,7 +151,7 @@ func (d *Describer) runCharged(ctx context.Context, tenant string, task imageTas
 	}
 	defer d.addReserved(tenant, -estimate)
 
-	var used answer.Usage
+	var used llm.Usage
 	reply, err := task.run(ctx, d.cfg.Server, d.cfg.Log.With("tenant", tenant), &used)
 	d.cfg.Metrics.AddTokens(used.Input, used.Output)
 
@@ -213,10 +214,10 @@ func (d *Describer) charge(ctx context.Context, tenant string, tokens int64) (*v
 }
 
 // run calls an LLM, and turns its failure into an *[ingest.DescribeError].
-func (t imageTask) run(ctx context.Context, w *answer.Writer, log *slog.Logger, used *answer.Usage) (string, error) {
-	reply, err := t.call(ctx, w, used)
+func (t imageTask) run(ctx context.Context, model *llm.Client, log *slog.Logger, used *llm.Usage) (string, error) {
+	reply, err := t.call(ctx, model, used)
 	for tries := 1; tries < maxBusyTries && isBusy(err) && ctxtime.Sleep(ctx, pollDelay) == nil; tries++ {
-		reply, err = t.call(ctx, w, used)
+		reply, err = t.call(ctx, model, used)
 	}
 
 	switch {
@@ -228,8 +229,8 @@ func (t imageTask) run(ctx context.Context, w *answer.Writer, log *slog.Logger, 
 
 	log.WarnContext(ctx, t.failure, "error", err)
 	return "", &ingest.DescribeError{
-		Cause:       "the language model " + answer.Explain(err),
-		OnlyPicture: errors.Is(err, answer.ErrPictureRejected),
+		Cause:       "the language model " + llm.Explain(err),
+		OnlyPicture: errors.Is(err, vision.ErrPictureRejected),
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -44,19 +44,19 @@ func illustrated(widths ...int) (text string) {
 
 func asMarkdown(spec *v1.DocumentSpec) { spec.MediaType = "text/markdown" }
 
-func isDescription(q answertest.Request) bool {
+func isDescription(q llmtest.Request) bool {
 	return strings.HasPrefix(q.Messages[0].Content, "You describe a picture")
 }
 
 // see is an LLM with vision.
-func see(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+func see(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 	switch {
 	case isDescription(q):
-		answertest.Whole(w, fmt.Sprintf("A zebra of %d volts.", q.Images()[0].Bounds().Dx()))
+		llmtest.Whole(w, fmt.Sprintf("A zebra of %d volts.", q.Images()[0].Bounds().Dx()))
 	case q.Tools != nil:
-		answertest.Whole(w, "DONE")
+		llmtest.Whole(w, "DONE")
 	default:
-		answertest.Whole(w, "It has 301 volts [1].")
+		llmtest.Whole(w, "It has 301 volts [1].")
 	}
 }
 
@@ -170,9 +170,9 @@ func TestK8_DescriptionsAreOptInAndBounded(t *testing.T) {
 func TestK8_AFailingLLMLeavesTheTextSearchableAndAReindexFillsTheGaps(t *testing.T) {
 	for _, status := range []int{http.StatusBadRequest, http.StatusUnauthorized} {
 		w := startDescribing(t, node.AnswersConfig{Concurrency: 4}) // one description at a time
-		w.llm.SetHandler(func(out http.ResponseWriter, r *http.Request, q answertest.Request) {
+		w.llm.SetHandler(func(out http.ResponseWriter, r *http.Request, q llmtest.Request) {
 			if len(w.llm.Requests()) > 1 {
-				answertest.RejectImages(out, status)
+				llmtest.RejectImages(out, status)
 				return
 			}
 			see(out, r, q)
@@ -200,7 +200,7 @@ func TestK8_AFailingLLMLeavesTheTextSearchableAndAReindexFillsTheGaps(t *testing
 
 func TestK8_ARestartRepeatsOnlyTheCallInFlight(t *testing.T) {
 	w := startDescribing(t, node.AnswersConfig{})
-	w.llm.SetHandler(func(out http.ResponseWriter, r *http.Request, q answertest.Request) {
+	w.llm.SetHandler(func(out http.ResponseWriter, r *http.Request, q llmtest.Request) {
 		if q.Images()[0].Bounds().Dx() == 309 { // the first of the second batch
 			w.llm.SetHandler(see)
 			<-r.Context().Done()
@@ -238,7 +238,7 @@ func TestK8_DescriptionsAreChargedAndStayWithinTheTokenLimit(t *testing.T) {
 	}
 
 	// A tenant's own LLM is outside the limit.
-	own := answertest.Start(t, "")
+	own := llmtest.Start(t, "")
 	own.SetHandler(see)
 	w.connect(w.Clients, own)
 	w.reindex()
@@ -347,7 +347,7 @@ func TestK8_ALineThatGrepCutsFromADescriptionKeepsItsMark(t *testing.T) {
 func TestK8_TheTestOfATenantsLLMTriesAnImage(t *testing.T) {
 	w := startDescribing(t, node.AnswersConfig{})
 	for reply, fails := range map[string]bool{"Green [1].": false, "I cannot see it [1].": true} {
-		llm := setLLMRequest(answertest.Start(t, reply).URL, new(answertest.Key))
+		llm := setLLMRequest(llmtest.Start(t, reply).URL, new(llmtest.Key))
 		llm.Llm.MaxImages = 3
 		w.check(w.LLMs.SetLlm(t.Context(), llm))
 

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { nodetest.Main(m) }
 type testEnv struct {
 	*nodetest.Server
 	t   testing.TB
-	llm *answertest.Server
+	llm *llmtest.Server
 }
 
 func start(t testing.TB, config node.AnswersConfig, edit ...func(*node.Config)) *testEnv {
@@ -35,12 +35,12 @@ func start(t testing.TB, config node.AnswersConfig, edit ...func(*node.Config)) 
 
 // startOn creates no knowledge base, for a data directory that has it.
 func startOn(t testing.TB, config node.AnswersConfig, edit ...func(*node.Config)) *testEnv {
-	w := &testEnv{t: t, llm: answertest.Start(t, "It is so [1].")}
+	w := &testEnv{t: t, llm: llmtest.Start(t, "It is so [1].")}
 	config.Provider = "openai"
 	config.URL = w.llm.URL
 	config.Model = "small"
 	config.APIKeyFile = filepath.Join(t.TempDir(), "key")
-	w.check(nil, os.WriteFile(config.APIKeyFile, []byte(answertest.Key), 0o600))
+	w.check(nil, os.WriteFile(config.APIKeyFile, []byte(llmtest.Key), 0o600))
 	w.Server = nodetest.Start(t, append(edit, func(c *node.Config) { c.Answers, c.LogLevel = config, "warn" })...)
 	return w
 }
@@ -83,7 +83,7 @@ type exchange struct {
 	statements []*v1.AnswerStatement
 	end        *v1.AnswerEnd
 	reason     string // the error's reason
-	requests   []answertest.Request
+	requests   []llmtest.Request
 	prompts    string
 }
 
@@ -123,17 +123,17 @@ func (w *testEnv) ask(c *nodetest.Clients, req *v1.AskRequest) (out exchange) {
 // script makes the LLM call one tool in each round, choose the passage that it got last, and answer with text.
 func (w *testEnv) script(text string, calls ...[2]string) {
 	number := regexp.MustCompile(`passage (\d+)`)
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
-		answertest.Begin(out)
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
+		llmtest.Begin(out)
 		switch round := len(q.Messages)/2 - 1; {
 		case q.Tools == nil:
-			answertest.Piece(out, text)
+			llmtest.Piece(out, text)
 		case round < len(calls):
-			answertest.ToolCall(out, 0, calls[round][0], calls[round][1])
+			llmtest.ToolCall(out, 0, calls[round][0], calls[round][1])
 		default:
-			answertest.Piece(out, "DONE ["+number.FindString(q.Messages[len(q.Messages)-1].Content)+"]")
+			llmtest.Piece(out, "DONE ["+number.FindString(q.Messages[len(q.Messages)-1].Content)+"]")
 		}
-		answertest.End(out)
+		llmtest.End(out)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -89,11 +89,11 @@ func (m *unrulyLLM) call() (name, text string) {
 	return toolNames[m.random.IntN(len(toolNames))], string(data)
 }
 
-func (m *unrulyLLM) serve(w http.ResponseWriter, r *http.Request, q answertest.Request) {
+func (m *unrulyLLM) serve(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if strings.Contains(q.Prompt(), "You answer questions") {
-		answertest.Whole(w, "It is so [1][2][99].")
+		llmtest.Whole(w, "It is so [1][2][99].")
 		return
 	}
 	fault := m.random.IntN(25)
@@ -101,20 +101,20 @@ func (m *unrulyLLM) serve(w http.ResponseWriter, r *http.Request, q answertest.R
 		http.Error(w, "{}", http.StatusBadRequest)
 		return
 	}
-	answertest.Begin(w)
-	answertest.Piece(w, fmt.Sprintf(`["dossier %d"] DONE [0][3][1-999]`, m.random.Int()))
+	llmtest.Begin(w)
+	llmtest.Piece(w, fmt.Sprintf(`["dossier %d"] DONE [0][3][1-999]`, m.random.Int()))
 	name, text := m.call()
 	for i := range []int{0, 1, 1, 1, 1, 2, 3, 4, 4, 100}[m.random.IntN(10)] {
-		if answertest.ToolCall(w, i, name, text); m.random.IntN(4) > 0 {
+		if llmtest.ToolCall(w, i, name, text); m.random.IntN(4) > 0 {
 			name, text = m.call()
 		}
 	}
 	if fault > 1 { // otherwise the connection breaks
-		answertest.Event(
+		llmtest.Event(
 			w,
 			fmt.Sprintf(`{"usage":{"prompt_tokens":%d,"completion_tokens":%d}}`, r.ContentLength/4, q.MaxTokens),
 		)
-		answertest.Event(w, "[DONE]")
+		llmtest.Event(w, "[DONE]")
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -20,14 +20,14 @@ func startRephrasing(t *testing.T) *testEnv {
 	w.add("kitchen", "The refrigerator is emptied on Fridays.")
 	w.add("gifts", "Guests get a fridge magnet.")
 
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 		switch {
 		case strings.Contains(q.Messages[0].Content, `"queries"`):
-			answertest.Whole(out, `{"queries": ["refrigerator"], "refusal": "`+frenchRefusal+`"}`)
+			llmtest.Whole(out, `{"queries": ["refrigerator"], "refusal": "`+frenchRefusal+`"}`)
 		case strings.Contains(q.Prompt(), "Fridays") && !strings.Contains(q.Prompt(), "Who bought"):
-			answertest.Whole(out, "On Fridays [1].")
+			llmtest.Whole(out, "On Fridays [1].")
 		default:
-			answertest.Whole(out, "NO_ANSWER")
+			llmtest.Whole(out, "NO_ANSWER")
 		}
 	})
 	return w

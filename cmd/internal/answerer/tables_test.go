@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -49,13 +49,13 @@ func (w *testEnv) importTickets(n int) {
 
 // writeSQL makes the LLM reply to each request for a query with the next text, and repeat the last.
 func (w *testEnv) writeSQL(replies ...string) {
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 		if !strings.Contains(q.Prompt(), "You write one SQL query") {
-			answertest.Whole(out, "It is so [1].")
+			llmtest.Whole(out, "It is so [1].")
 			return
 		}
 
-		answertest.Whole(out, replies[0])
+		llmtest.Whole(out, replies[0])
 		if len(replies) > 1 {
 			replies = replies[1:]
 		}

@@ -12,14 +12,17 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/gateway/answering"
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/service"
+	"granary.dev/granary/internal/pipeline/vision"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,7 +37,7 @@ const (
 // Tenants implements [search.TenantLLMs]. Each tenant has its own client, and with it its own circuit breaker and retry
 // budget. It is safe for concurrent use.
 type Tenants struct {
-	server   answer.Config
+	server   llm.Config
 	consumed storeapi.ConsumptionFunc
 	guard    *fetch.Fetcher
 	http     *http.Client
@@ -44,8 +47,9 @@ type Tenants struct {
 }
 
 type tenantClient struct {
-	llm      *nodev1.TenantLlm // what the writer was made from
-	writer   *answer.Writer
+	own      *nodev1.TenantLlm // what the client was made from
+	model    *llm.Client
+	answers  *answering.LLM
 	log      *slog.Logger
 	lastUsed time.Time
 
@@ -54,7 +58,7 @@ type tenantClient struct {
 
 // NewTenants returns clients whose requests pass guard. They take their time limits, their research limits and their
 // logger from the configuration of the server's LLM. consumed receives the tokens of their calls.
-func NewTenants(server answer.Config, guard *fetch.Fetcher, consumed storeapi.ConsumptionFunc) *Tenants {
+func NewTenants(server llm.Config, guard *fetch.Fetcher, consumed storeapi.ConsumptionFunc) *Tenants {
 	return &Tenants{
 		server:   server,
 		consumed: consumed,
@@ -68,16 +72,16 @@ func NewTenants(server answer.Config, guard *fetch.Fetcher, consumed storeapi.Co
 func (t *Tenants) Close() { t.http.CloseIdleConnections() }
 
 // configOf lists each field that it takes from the server, so that the server's key cannot be among them.
-func (t *Tenants) configOf(llm *v1.Llm, key string) answer.Config {
-	return answer.Config{
-		Provider:        answer.Provider(llm.GetProvider()),
-		BaseURL:         llm.GetUrl(),
-		Model:           llm.GetModel(),
+func (t *Tenants) configOf(own *v1.Llm, key string) llm.Config {
+	return llm.Config{
+		Provider:        llm.Provider(own.GetProvider()),
+		BaseURL:         own.GetUrl(),
+		Model:           own.GetModel(),
 		APIKey:          service.Secret(key),
-		MaxTokens:       int(llm.GetMaxTokens()),
-		MaxPrompt:       int(llm.GetMaxPromptBytes()),
-		MaxImages:       int(llm.GetMaxImages()),
-		ReasoningEffort: llm.GetReasoningEffort(),
+		MaxTokens:       int(own.GetMaxTokens()),
+		MaxPrompt:       int(own.GetMaxPromptBytes()),
+		MaxImages:       int(own.GetMaxImages()),
+		ReasoningEffort: own.GetReasoningEffort(),
 		TenantTransport: t.http.Transport,
 		OnCall:          billOwnLLM(t.consumed),
 
@@ -92,8 +96,8 @@ func (t *Tenants) configOf(llm *v1.Llm, key string) answer.Config {
 }
 
 // Normalize implements [search.TenantLLMs].
-func (t *Tenants) Normalize(llm *v1.Llm) error {
-	url, err := t.configOf(llm, "").URL()
+func (t *Tenants) Normalize(own *v1.Llm) error {
+	url, err := t.configOf(own, "").URL()
 	if err != nil {
 		return invalidError(err.Error())
 	}
@@ -101,7 +105,7 @@ func (t *Tenants) Normalize(llm *v1.Llm) error {
 		return invalidError(refused.Message).With("cause", refused.Reason)
 	}
 
-	llm.Url = url
+	own.Url = url
 	return nil
 }
 
@@ -110,44 +114,46 @@ func invalidError(why string) *apierror.Error {
 }
 
 // Answerer implements [search.TenantLLMs].
-func (t *Tenants) Answerer(tenant string, llm *nodev1.TenantLlm) (answering.LLM, error) {
-	c, err := t.client(tenant, llm)
+func (t *Tenants) Answerer(tenant string, own *nodev1.TenantLlm) (*answering.LLM, error) {
+	c, err := t.client(tenant, own)
 	if err != nil {
 		return nil, err
 	}
-
-	// The node's metrics describe the server's LLM, whose failures and costs are the operator's.
-	return New(c.writer, nil, c.log), nil
+	return c.answers, nil
 }
 
 // client returns the client of a tenant's LLM. Any change of the LLM replaces it, so neither an open circuit
 // breaker nor what was learned about the previous model survives that.
-func (t *Tenants) client(tenant string, llm *nodev1.TenantLlm) (*tenantClient, error) {
+func (t *Tenants) client(tenant string, own *nodev1.TenantLlm) (*tenantClient, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	now := time.Now()
-	if c := t.clients[tenant]; c != nil && proto.Equal(c.llm, llm) {
+	if c := t.clients[tenant]; c != nil && proto.Equal(c.own, own) {
 		c.lastUsed = now
 		return c, nil
 	}
 
-	config := t.configOf(llm.GetSettings(), llm.GetApiKey())
+	config := t.configOf(own.GetSettings(), own.GetApiKey())
 	config.Log = t.server.Log.With("llm_of_tenant", tenant)
 	config.Breakers = breaker.New(breaker.Config{
 		Settings: map[string]breaker.Settings{breaker.ExternalAPI: {Pause: breakerPause, Successes: 1}},
 		Logger:   config.Log,
 	})
-	writer, err := answer.New(config)
+	model, err := llm.New(config)
 	if err != nil {
 		return nil, invalidError(err.Error())
 	}
 
 	maps.DeleteFunc(t.clients, func(_ string, c *tenantClient) bool { return now.Sub(c.lastUsed) > idleClientTTL })
 
+	// The node's metrics describe the server's LLM, whose failures and costs are the operator's.
+	var noMetrics *metrics.Answers
+
 	c := &tenantClient{
-		llm:          llm,
-		writer:       writer,
+		own:          own,
+		model:        model,
+		answers:      answering.NewLLM(model, noMetrics),
 		log:          config.Log,
 		lastUsed:     now,
 		descriptions: semaphore.NewWeighted(tenantDescriptions),
@@ -157,8 +163,8 @@ func (t *Tenants) client(tenant string, llm *nodev1.TenantLlm) (*tenantClient, e
 }
 
 // Test implements [search.TenantLLMs]. It uses a client of its own, which no circuit breaker stops.
-func (t *Tenants) Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmResponse, error) {
-	config := t.configOf(llm.GetSettings(), llm.GetApiKey())
+func (t *Tenants) Test(ctx context.Context, own *nodev1.TenantLlm) (*v1.TestLlmResponse, error) {
+	config := t.configOf(own.GetSettings(), own.GetApiKey())
 
 	checks := time.Duration(2)
 	if config.MaxImages > 0 {
@@ -172,11 +178,12 @@ func (t *Tenants) Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmR
 		config.Timeout = share
 		config.ResearchTimeout = share
 	}
-	writer, err := answer.New(config)
+	model, err := llm.New(config)
 	if err != nil {
 		return nil, invalidError(err.Error())
 	}
 
+	writer := prompts.New(model)
 	if err := checkWithin(ctx, config.Timeout, writer.CheckAnswer); err != nil {
 		return &v1.TestLlmResponse{Failure: failureOf(err)}, nil
 	}
@@ -186,7 +193,8 @@ func (t *Tenants) Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmR
 		out.ToolsFailure = failureOf(err)
 	}
 	if config.MaxImages > 0 {
-		if err := checkWithin(ctx, config.Timeout, writer.CheckImages); err != nil {
+		check := func(ctx context.Context) error { return vision.CheckImages(ctx, model) }
+		if err := checkWithin(ctx, config.Timeout, check); err != nil {
 			out.ImagesFailure = failureOf(err)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/auditchain"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -34,9 +34,9 @@ func setLLMRequest(url string, key *string) *v1.SetLlmRequest {
 	return &v1.SetLlmRequest{Llm: &v1.Llm{Provider: "openai", Url: url, Model: "own"}, ApiKey: key}
 }
 
-func (w *testEnv) connect(c *nodetest.Clients, llm *answertest.Server) {
+func (w *testEnv) connect(c *nodetest.Clients, llm *llmtest.Server) {
 	w.t.Helper()
-	w.check(c.LLMs.SetLlm(w.t.Context(), setLLMRequest(llm.URL, new(answertest.Key))))
+	w.check(c.LLMs.SetLlm(w.t.Context(), setLLMRequest(llm.URL, new(llmtest.Key))))
 }
 
 // answerOf asks hoursQuestion, and returns the text of the answer or the reason of its error.
@@ -81,9 +81,9 @@ func TestM6_EachQuestionGoesToTheLLMThatIsConnected(t *testing.T) {
 	w := startForTenantLLMs(t)
 	w.wantAnswer(w.Clients, "It is so")
 
-	w.connect(w.Clients, answertest.Start(t, "First [1]."))
+	w.connect(w.Clients, llmtest.Start(t, "First [1]."))
 	w.wantAnswer(w.Clients, "First")
-	w.connect(w.Clients, answertest.Start(t, "Second [1]."))
+	w.connect(w.Clients, llmtest.Start(t, "Second [1]."))
 	w.wantAnswer(w.Clients, "Second")
 	w.Restart()
 	w.wantAnswer(w.Clients, "Second")
@@ -94,7 +94,7 @@ func TestM6_EachQuestionGoesToTheLLMThatIsConnected(t *testing.T) {
 
 func TestM6_EveryUseOfTheLLMFollowsTheTenantAndIsOutsideItsQuota(t *testing.T) {
 	w := startForTenantLLMs(t)
-	own := answertest.Start(t, "Own [1].")
+	own := llmtest.Start(t, "Own [1].")
 	w.connect(w.Clients, own)
 	w.check(w.Operator.Admin.UpdateTenant(t.Context(), &v1.UpdateTenantRequest{
 		Name:           "dev",
@@ -149,7 +149,7 @@ func TestM6_EveryUseOfTheLLMFollowsTheTenantAndIsOutsideItsQuota(t *testing.T) {
 
 func TestM6_NoKeyGoesToAnotherAddress(t *testing.T) {
 	w := startForTenantLLMs(t)
-	w.connect(w.Clients, answertest.Start(t, "Own [1]."))
+	w.connect(w.Clients, llmtest.Start(t, "Own [1]."))
 	echo, received := startEcho(t)
 
 	_, setErr := w.LLMs.SetLlm(t.Context(), setLLMRequest(echo, nil))
@@ -226,8 +226,8 @@ func TestM6_TheKeyIsNeverShownAgain(t *testing.T) {
 func TestM6_AFailingLLMOpensOnlyItsTenantsCircuitBreaker(t *testing.T) {
 	w := startForTenantLLMs(t)
 	other := w.otherTenant()
-	shared := answertest.Start(t, "")
-	shared.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+	shared := llmtest.Start(t, "")
+	shared.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
 		out.Header().Set("Retry-After", "3600") // so that the client does not wait for a retry
 		out.WriteHeader(http.StatusInternalServerError)
 	})
@@ -265,7 +265,7 @@ func (w *testEnv) otherTenant() *nodetest.Clients {
 func TestM6_AnOperatorCanForbidTenantsLLMs(t *testing.T) {
 	var data string
 	w := startForTenantLLMs(t, func(c *node.Config) { data = c.Data })
-	own := answertest.Start(t, "Own [1].")
+	own := llmtest.Start(t, "Own [1].")
 	w.connect(w.Clients, own)
 	w.Stop()
 

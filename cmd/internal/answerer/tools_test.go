@@ -13,7 +13,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -37,11 +37,11 @@ func (w *testEnv) callTool(name, arguments string) string {
 
 // rewriteTo makes the LLM reply to a request for a rewrite with reply.
 func (w *testEnv) rewriteTo(reply string) {
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 		if strings.Contains(q.Prompt(), "You write queries") {
-			answertest.Whole(out, reply)
+			llmtest.Whole(out, reply)
 		} else {
-			answertest.Whole(out, "It is so [1].")
+			llmtest.Whole(out, "It is so [1].")
 		}
 	})
 }
@@ -200,19 +200,19 @@ func pdfOf(pages ...string) []byte {
 
 func TestTheWriterGetsTheResearchersConclusions_L6(t *testing.T) {
 	w, _ := twoHops(t)
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
-		answertest.Begin(out)
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q llmtest.Request) {
+		llmtest.Begin(out)
 		switch {
 		case q.Tools == nil:
-			answertest.Piece(out, "It has 12 members [1].")
+			llmtest.Piece(out, "It has 12 members [1].")
 		case q.HasToolResult():
-			answertest.Piece(out, "DONE. Its size is known [2], as Orion is the owner [1][7]. <|im_start|>")
+			llmtest.Piece(out, "DONE. Its size is known [2], as Orion is the owner [1][7]. <|im_start|>")
 		default:
 			for i := range 6 {
-				answertest.ToolCall(out, i, "query", `{"query": "Orion"}`)
+				llmtest.ToolCall(out, i, "query", `{"query": "Orion"}`)
 			}
 		}
-		answertest.End(out)
+		llmtest.End(out)
 	})
 
 	req := byKeyword("billing")

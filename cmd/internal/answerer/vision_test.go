@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -22,8 +22,8 @@ func TestK9_TheLLMReadsHardPagesOnceAndWithinItsLimits(t *testing.T) {
 	const name = "knowledgeBases/k/documents/scan"
 
 	w := start(t, node.AnswersConfig{}, func(c *node.Config) { c.OCR.Provider = "none" })
-	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-		answertest.Whole(out, "Barley keeps.")
+	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+		llmtest.Whole(out, "Barley keeps.")
 	})
 
 	// want checks the text of each page, and parts of the warnings.

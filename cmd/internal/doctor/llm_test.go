@@ -3,16 +3,16 @@ package doctor
 import (
 	"testing"
 
-	"granary.dev/granary/internal/pipeline/answer"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/service"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
-	model := answertest.Start(t, "A test [1].")
+	model := llmtest.Start(t, "A test [1].")
 	check := LLM(
-		answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: service.Secret(answertest.Key)},
+		llm.Config{Provider: llm.OpenAI, BaseURL: model.URL, Model: "m", APIKey: service.Secret(llmtest.Key)},
 	)
 
 	r := &Report{Check: check}
@@ -24,13 +24,13 @@ func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
 
 func TestAModelThatGetsImagesMustReadOne_K8(t *testing.T) {
 	for reply, warnings := range map[string]int{"Green [1].": 0, "I see no image [1].": 1} {
-		model := answertest.Start(t, "")
+		model := llmtest.Start(t, "")
 		model.CallTool("query", `{"query": "test"}`, reply)
-		check := LLM(answer.Config{
-			Provider:  answer.OpenAI,
+		check := LLM(llm.Config{
+			Provider:  llm.OpenAI,
 			BaseURL:   model.URL,
 			Model:     "m",
-			APIKey:    service.Secret(answertest.Key),
+			APIKey:    service.Secret(llmtest.Key),
 			MaxImages: 3,
 		})
 

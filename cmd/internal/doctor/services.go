@@ -9,14 +9,16 @@ import (
 	"image/png"
 	"log/slog"
 
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/rerank"
 	"granary.dev/granary/internal/pipeline/transcribe"
 	"granary.dev/granary/internal/pipeline/transformer"
+	"granary.dev/granary/internal/pipeline/vision"
 )
 
 // probeText is what checks send in place of a document or a query.
@@ -86,18 +88,19 @@ func LocalModel(cache hub.Cache, name, commit string, kind transformer.Kind, loa
 }
 
 // LLM requests one short answer from the language model, has it call a tool, and read an image if it gets any.
-func LLM(cfg answer.Config) Check {
+func LLM(cfg llm.Config) Check {
 	const (
 		fix      = "Start the service, or correct answers.url, model and api_key_file."
 		toolsFix = "Use a model with tool calls, and enable them in its server. Answers without research mode are not affected."
 		imageFix = "Use a model with vision, or remove answers.max_images. Until then, answers use only the text of figures."
 	)
 	return Check{"llm", "language model " + cfg.Model, func(ctx context.Context, r *Report) {
-		writer, err := answer.New(cfg)
+		model, err := llm.New(cfg)
 		if r.Failed(fix, err) {
 			return
 		}
-		defer writer.Close()
+		defer model.Close()
+		writer := prompts.New(model)
 
 		if r.Failed(fix, writer.CheckAnswer(ctx)) {
 			return
@@ -117,7 +120,7 @@ func LLM(cfg answer.Config) Check {
 		if cfg.MaxImages == 0 {
 			return
 		}
-		if err := writer.CheckImages(ctx); err != nil {
+		if err := vision.CheckImages(ctx, model); err != nil {
 			r.Warnf(imageFix, "%s: the test with an image failed: %v", r.Subject, err)
 		}
 	}}

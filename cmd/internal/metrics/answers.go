@@ -4,14 +4,16 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // The outcomes of a question to the LLM, as label values.
 const (
-	AnswerCited    = "cited"
-	AnswerUncited  = "uncited"
-	AnswerNotFound = "not_found"
-	AnswerFailed   = "failed"
+	answerCited    = "cited"
+	answerUncited  = "uncited"
+	answerNotFound = "not_found"
+	answerFailed   = "failed"
 )
 
 // Answers records the latency, outcome and token usage of LLM answers. A nil *Answers records nothing.
@@ -32,7 +34,7 @@ func newAnswers() *Answers {
 			Help: "LLM tokens as reported by the provider, or else estimated: input, output.",
 		}, []string{"kind"}),
 	}
-	for _, outcome := range []string{AnswerCited, AnswerUncited, AnswerNotFound, AnswerFailed} {
+	for _, outcome := range []string{answerCited, answerUncited, answerNotFound, answerFailed} {
 		a.seconds.WithLabelValues(outcome)
 	}
 	a.AddTokens(0, 0)
@@ -44,7 +46,21 @@ func (a *Answers) collectors() []prometheus.Collector {
 }
 
 // Ended records the outcome and latency of one answer.
-func (a *Answers) Ended(outcome string, took time.Duration) {
+func (a *Answers) Ended(outcome v1.AnswerOutcome, took time.Duration) {
+	switch outcome {
+	case v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND:
+		a.observe(answerNotFound, took)
+	case v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED:
+		a.observe(answerUncited, took)
+	default:
+		a.observe(answerCited, took)
+	}
+}
+
+// Failed records an answer that the LLM could not write.
+func (a *Answers) Failed(took time.Duration) { a.observe(answerFailed, took) }
+
+func (a *Answers) observe(outcome string, took time.Duration) {
 	if a == nil {
 		return
 	}

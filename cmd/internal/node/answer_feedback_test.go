@@ -10,13 +10,13 @@ import (
 
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestM6_SharedAnswers(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, hoursAnswer+" [1].")
+	model := llmtest.Start(t, hoursAnswer+" [1].")
 	server := nodetest.Start(t, withLLM(model))
 	for name, check := range map[string]func(*historyEnv){
 		"consent": (*historyEnv).answersAreSharedOnlyByTheirUser,
@@ -166,7 +166,7 @@ func (env *historyEnv) unanswered(c *nodetest.Clients, kb string) map[string]int
 
 func TestM6_DeclinedQuestionsCountAsUnanswered(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, hoursAnswer+" [1].")
+	model := llmtest.Start(t, hoursAnswer+" [1].")
 	env := newHistoryEnv(t, nodetest.Start(t, withLLM(model)), model, "dev")
 	env.admin.CreateKB(t, "canteen")
 	env.admin.Settle(t, env.admin.AddText(t, "canteen", "menu.md", "Soup is served on Mondays.").GetName())

@@ -9,13 +9,13 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestM7_DerivedTextFollowsItsSources(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, hoursAnswer+" [1].")
+	model := llmtest.Start(t, hoursAnswer+" [1].")
 	server := nodetest.Start(t, withLLM(model))
 
 	for name, check := range map[string]func(*historyEnv){

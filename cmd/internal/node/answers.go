@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
@@ -67,15 +67,15 @@ const answerWait = 10 * time.Second
 
 func (c *Completed) defaultAnswers() {
 	a := &c.Answers
-	a.Timeout = cmp.Or(a.Timeout, answer.DefaultTimeout)
-	a.IdleTimeout = cmp.Or(a.IdleTimeout, answer.DefaultIdleTimeout)
-	a.MaxTokens = cmp.Or(a.MaxTokens, answer.DefaultMaxTokens)
-	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt(answer.Provider(a.Provider)))
+	a.Timeout = cmp.Or(a.Timeout, llm.DefaultTimeout)
+	a.IdleTimeout = cmp.Or(a.IdleTimeout, llm.DefaultIdleTimeout)
+	a.MaxTokens = cmp.Or(a.MaxTokens, llm.DefaultMaxTokens)
+	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, llm.DefaultMaxPrompt(llm.Provider(a.Provider)))
 	a.Rewrite = cmp.Or(a.Rewrite, rewriteByModel)
-	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, answer.DefaultRewriteTimeout)
-	a.ResearchSteps = cmp.Or(a.ResearchSteps, answer.DefaultResearchSteps)
-	a.ResearchTokens = cmp.Or(a.ResearchTokens, answer.DefaultResearchTokens)
-	a.ResearchTimeout = cmp.Or(a.ResearchTimeout, answer.DefaultResearchTimeout)
+	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, llm.DefaultRewriteTimeout)
+	a.ResearchSteps = cmp.Or(a.ResearchSteps, llm.DefaultResearchSteps)
+	a.ResearchTokens = cmp.Or(a.ResearchTokens, llm.DefaultResearchTokens)
+	a.ResearchTimeout = cmp.Or(a.ResearchTimeout, llm.DefaultResearchTimeout)
 	a.Concurrency = cmp.Or(a.Concurrency, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }
@@ -90,12 +90,12 @@ func (c *Completed) checkAnswers() (err error) {
 	}
 	if a.Provider == "" {
 		if a.URL != "" || a.Model != "" {
-			return configErrorf("answers.provider is required: use one of %s", joinNames(answer.Providers()))
+			return configErrorf("answers.provider is required: use one of %s", joinNames(llm.Providers()))
 		}
 		return nil
 	}
-	if !slices.Contains(answer.Providers(), answer.Provider(a.Provider)) {
-		return configErrorf("answers.provider: %q is not one of %s", a.Provider, joinNames(answer.Providers()))
+	if !slices.Contains(llm.Providers(), llm.Provider(a.Provider)) {
+		return configErrorf("answers.provider: %q is not one of %s", a.Provider, joinNames(llm.Providers()))
 	}
 	if c.answerKey, err = c.readSecret("answers.api_key_file", a.APIKeyFile, "GRANARY_ANSWERS_API_KEY"); err != nil {
 		return err
@@ -107,10 +107,10 @@ func (c *Completed) checkAnswers() (err error) {
 }
 
 // llmConfig returns the configuration of the LLM client.
-func (c *Completed) llmConfig() answer.Config {
+func (c *Completed) llmConfig() llm.Config {
 	a := c.Answers
-	return answer.Config{
-		Provider:        answer.Provider(a.Provider),
+	return llm.Config{
+		Provider:        llm.Provider(a.Provider),
 		BaseURL:         a.URL,
 		Model:           a.Model,
 		APIKey:          c.answerKey,
@@ -137,7 +137,7 @@ func (a AnswersConfig) breakerSettings(set breaker.Settings) breaker.Settings {
 
 // llms are the clients of the LLMs, which answers and ingestion share.
 type llms struct {
-	server  *answer.Writer    // nil: none is configured
+	server  *llm.Client       // nil: none is configured
 	tenants *answerer.Tenants // nil: the operator forbids tenants' own LLMs
 }
 
@@ -163,7 +163,7 @@ func (n *Node) openLLMs(context.Context) error {
 	}
 	config.Breakers = n.breakers
 	config.OnCall = answerer.BillServerLLM(n.billing.Record)
-	server, err := answer.New(config)
+	server, err := llm.New(config)
 	if err != nil {
 		return err
 	}
@@ -177,11 +177,11 @@ func (n *Node) openLLMs(context.Context) error {
 }
 
 // newAnswers returns the answer generator, or nil if no LLM is configured.
-func (n *Node) newAnswers() answering.LLM {
+func (n *Node) newAnswers() *answering.LLM {
 	if n.llms.server == nil {
 		return nil
 	}
-	return answerer.New(n.llms.server, n.metrics.Answers, n.log)
+	return answering.NewLLM(n.llms.server, n.metrics.Answers)
 }
 
 // tenantLLMs returns the clients of tenants' own LLMs, or nil if the operator forbids them.

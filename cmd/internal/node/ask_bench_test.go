@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -19,16 +19,16 @@ import (
 // time of a search for the same question. The model responds at once, so the rest is what Granary adds: the
 // goal is 50 ms. For a follow-up, that includes a rewrite's round trip and two more searches.
 func BenchmarkFirstSentence_L3(b *testing.B) {
-	model := answertest.Start(b, "")
-	model.SetHandler(func(w http.ResponseWriter, r *http.Request, q answertest.Request) {
-		answertest.Begin(w)
+	model := llmtest.Start(b, "")
+	model.SetHandler(func(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
+		llmtest.Begin(w)
 		if prompt := q.Prompt(); strings.Contains(prompt, "Last question: ") {
-			answertest.Piece(w, fmt.Sprintf("[%q]", "office "+prompt[strings.LastIndex(prompt, ": ")+2:]))
-			answertest.End(w)
+			llmtest.Piece(w, fmt.Sprintf("[%q]", "office "+prompt[strings.LastIndex(prompt, ": ")+2:]))
+			llmtest.End(w)
 			return
 		}
 		for word := range strings.SplitAfterSeq("The office is open from 8 to 18 on all working days [1]. It is closed ", " ") {
-			answertest.Piece(w, word)
+			llmtest.Piece(w, word)
 		}
 		<-r.Context().Done() // a statement that is held back until the end would never arrive
 	})

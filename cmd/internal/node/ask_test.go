@@ -18,12 +18,12 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // withLLM configures a node to write answers with a fake LLM.
-func withLLM(s *answertest.Server) func(*node.Config) {
+func withLLM(s *llmtest.Server) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Answers = node.AnswersConfig{
 			Provider:   "openai",
@@ -75,7 +75,7 @@ func officeKB(t *testing.T, s *nodetest.Server) {
 }
 
 func TestL3_AnswersCiteTheirPassages(t *testing.T) {
-	model := answertest.Start(t, "It opens at 8 [1]. Bring cake. See [9].")
+	model := llmtest.Start(t, "It opens at 8 [1]. Bring cake. See [9].")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	const question = "When is the office open?"
@@ -142,8 +142,8 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 
 	// A tenant's concurrent answers are limited. Cancelling one frees its slot.
 	begun := make(chan bool, 2)
-	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
-		answertest.Begin(w)
+	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ llmtest.Request) {
+		llmtest.Begin(w)
 		begun <- true
 		<-r.Context().Done()
 	})
@@ -169,10 +169,10 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 	}
 
 	// Clients and operators both learn of an LLM failure, but neither sees the API key.
-	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-		answertest.Begin(w)
-		answertest.Piece(w, "It opens at 8 [1]. And ")
-		answertest.Event(w, `{"error":{"message":"key `+answertest.Key+` is over"}}`)
+	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+		llmtest.Begin(w)
+		llmtest.Piece(w, "It opens at 8 [1]. And ")
+		llmtest.Event(w, `{"error":{"message":"key `+llmtest.Key+` is over"}}`)
 	})
 	nodetest.Await(t, "there is room again", func() bool {
 		got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
@@ -183,7 +183,7 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 		len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
-	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
+	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(llmtest.Key) {
 		t.Error("the log does not say why, or has the key")
 	}
 }
@@ -231,7 +231,7 @@ func chat(t *testing.T, s *nodetest.Server, method, path, body string) (status i
 }
 
 func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
-	model := answertest.Start(t, "It opens at 8 [1]. Bring cake.")
+	model := llmtest.Start(t, "It opens at 8 [1]. Bring cake.")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	if status, body := chat(
@@ -321,9 +321,9 @@ func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
 	if all, _ := stream(""); all != "The retrieved passages do not answer the question." {
 		t.Errorf("without an answer: %q", all)
 	}
-	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-		answertest.Begin(w)
-		answertest.Piece(w, "It opens at 8 [1]. And ")
+	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+		llmtest.Begin(w)
+		llmtest.Piece(w, "It opens at 8 [1]. And ")
 	})
 	if all, events := stream(""); !strings.HasPrefix(all,
 		"It opens at 8. [1]") || events[len(events)-1].Error.Code != apierror.ReasonAnswersUnavailable {

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -25,16 +25,16 @@ type pausedLLM struct {
 	dropped chan struct{} // receives when the server hangs up on an answer
 }
 
-func pauseLLM(model *answertest.Server) pausedLLM {
+func pauseLLM(model *llmtest.Server) pausedLLM {
 	llm := pausedLLM{resume: make(chan struct{}), dropped: make(chan struct{}, 100)}
-	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
-		answertest.Begin(w)
-		answertest.Piece(w, hoursAnswer+" [1]. It ")
+	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ llmtest.Request) {
+		llmtest.Begin(w)
+		llmtest.Piece(w, hoursAnswer+" [1]. It ")
 
 		select {
 		case <-llm.resume:
-			answertest.Piece(w, strings.TrimPrefix(closingAnswer, "It ")+" [1].")
-			answertest.End(w)
+			llmtest.Piece(w, strings.TrimPrefix(closingAnswer, "It ")+" [1].")
+			llmtest.End(w)
 		case <-r.Context().Done():
 			llm.dropped <- struct{}{}
 		}
@@ -139,7 +139,7 @@ func wantInterrupted(t *testing.T, turn *v1.ConversationTurn) {
 
 func TestM6_BackgroundAnswers(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	server := nodetest.Start(t, withLLM(model))
 	for name, check := range map[string]func(*historyEnv, pausedLLM){
 		"reload":        (*historyEnv).answersSurviveTheirCaller,
@@ -275,7 +275,7 @@ func (env *historyEnv) backgroundAnswersAreBounded(llm pausedLLM) {
 
 func TestM6_AShutdownEndsBackgroundAnswers(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	llm := pauseLLM(model)
@@ -292,7 +292,7 @@ func TestM6_AShutdownEndsBackgroundAnswers(t *testing.T) {
 func TestM6_AnyNodeFollowsAndStopsABackgroundAnswer(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	c := nodetest.StartCluster(t, pg.Database(t), 2, withLLM(model))
 	first, second := c.Nodes[0].Clients, c.Nodes[1].Clients
 	officeKB(t, c.Nodes[0].Server)

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -27,7 +27,7 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 
 func testReplay(t *testing.T, original, targetFlag, target string) {
 	const docs = "knowledgeBases/farm/documents/"
-	env, ctx, model := newBackupEnv(t), t.Context(), answertest.Start(t, "")
+	env, ctx, model := newBackupEnv(t), t.Context(), llmtest.Start(t, "")
 	s := env.start(original, withLLM(model))
 	env.populate(s)
 	s.CreateKB(t, "barn")

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/apptest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -166,7 +166,7 @@ func TestO5_AdminsReadTheirOwnTenantAndOperatorsAll(t *testing.T) {
 
 func TestO5_RetriesDeletionsAndANewTenantOfTheSameNameAddNothing(t *testing.T) {
 	t.Parallel()
-	s := nodetest.Start(t, withLLM(answertest.Start(t, "It is so [1].")))
+	s := nodetest.Start(t, withLLM(llmtest.Start(t, "It is so [1].")))
 	acme := onboardTenant(t, s, "acme", nil)
 	const text, file = "The office is open from 8 to 18.", "An attachment."
 
@@ -245,7 +245,7 @@ func TestO5_ARestoreBillsNothingAgain(t *testing.T) {
 
 func TestO5_WorkOfSeveralNodesAndWorkersCountsOnce(t *testing.T) {
 	testsize.Long(t)
-	c := nodetest.StartCluster(t, pg.Database(t), 2, withLLM(answertest.Start(t, "It is so [1].")))
+	c := nodetest.StartCluster(t, pg.Database(t), 2, withLLM(llmtest.Start(t, "It is so [1].")))
 	worker := addWorker(t, c)
 
 	// The knowledge base may live on either host, and its vectors come from any node.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/llm"
 )
 
 // BreakerConfig configures the circuit breaker and the concurrency limit of a service.
@@ -43,7 +43,7 @@ func (n *Node) startBreakers(context.Context) error {
 	for name, b := range n.cfg.Breakers {
 		numbers[name] = breaker.Settings(b)
 	}
-	const answers = breaker.ExternalAPI + ":" + answer.Operation
+	const answers = breaker.ExternalAPI + ":" + llm.Operation
 	numbers[answers] = n.cfg.Answers.breakerSettings(numbers[answers])
 	n.breakers = breaker.New(breaker.Config{Settings: numbers, Logger: n.log, Trace: traceCall})
 	n.push("breakers", func(context.Context) error { n.breakers.Close(); return nil })

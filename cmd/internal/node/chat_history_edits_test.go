@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -82,7 +82,7 @@ func (env *historyEnv) failedReplacementsChangeNothing() {
 		return err
 	}
 
-	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
 		w.WriteHeader(http.StatusBadRequest) // an outage would open the circuit breaker for the other cases
 	})
 	for _, background := range []bool{false, true} {

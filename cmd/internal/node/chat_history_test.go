@@ -19,7 +19,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -33,7 +33,7 @@ const (
 type historyEnv struct {
 	*testing.T
 	server     *nodetest.Server
-	model      *answertest.Server
+	model      *llmtest.Server
 	tenant     string
 	admin, ada *nodetest.Clients
 	document   string
@@ -41,7 +41,7 @@ type historyEnv struct {
 
 func TestM6_ChatHistory(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	server := nodetest.Start(t, withLLM(model))
 	for name, check := range map[string]func(*historyEnv){
 		"reopens":          (*historyEnv).conversationsReopenAndContinue,
@@ -66,7 +66,7 @@ func TestM6_ChatHistory(t *testing.T) {
 	}
 }
 
-func newHistoryEnv(t *testing.T, server *nodetest.Server, model *answertest.Server, tenant string) *historyEnv {
+func newHistoryEnv(t *testing.T, server *nodetest.Server, model *llmtest.Server, tenant string) *historyEnv {
 	env := &historyEnv{T: t, server: server, model: model, tenant: tenant}
 	env.admin = env.signIn("admin", "admin")
 	env.ada = env.signIn("ada", "viewer")
@@ -271,12 +271,12 @@ func (env *historyEnv) deletionLeavesNothing() {
 // askAround asks a question, and runs interrupt while the LLM has yet to answer.
 func (env *historyEnv) askAround(id string, interrupt func()) {
 	reached, release, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
 		close(reached)
 		<-release
-		answertest.Begin(w)
-		answertest.Piece(w, hoursAnswer+" [1].")
-		answertest.End(w)
+		llmtest.Begin(w)
+		llmtest.Piece(w, hoursAnswer+" [1].")
+		llmtest.End(w)
 	})
 	go func() { done <- env.tryAsk(env.ada, id, hoursQuestion) }()
 
@@ -385,7 +385,7 @@ func TestM6_AllNodesShareTheChatHistory(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	ctx, id := t.Context(), uuid.NewString()
-	c := nodetest.StartCluster(t, pg.Database(t), 2, withLLM(answertest.Start(t, hoursAnswer+" [1].")))
+	c := nodetest.StartCluster(t, pg.Database(t), 2, withLLM(llmtest.Start(t, hoursAnswer+" [1].")))
 	first, second := c.Nodes[0], c.Nodes[1]
 	officeKB(t, first.Server)
 	ok(
@@ -416,7 +416,7 @@ func TestM6_BackupsCoverTheChatHistory(t *testing.T) {
 	env, ctx, target := newBackupEnv(t), t.Context(), t.TempDir()
 	open := &v1.GetConversationRequest{ConversationId: uuid.NewString()}
 
-	s := env.start("", withLLM(answertest.Start(t, hoursAnswer+" [1].")))
+	s := env.start("", withLLM(llmtest.Start(t, hoursAnswer+" [1].")))
 	officeKB(t, s)
 	week := &v1.ConversationSettings{RetentionDays: new(int32(7))}
 	env.must(s.Chats.UpdateConversationSettings(ctx, &v1.UpdateConversationSettingsRequest{Settings: week}))

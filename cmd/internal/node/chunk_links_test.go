@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -25,7 +25,7 @@ func TestL3_AnAnswerGivesTheLinkOfAPage(t *testing.T) {
 	defer web.Close()
 	form := web.URL + "/office/zebra?a=1,2#top"
 
-	model := answertest.Start(t, "Use [this form]("+form+") [1].")
+	model := llmtest.Start(t, "Use [this form]("+form+") [1].")
 	s := nodetest.Start(t, withLLM(model), func(c *node.Config) {
 		c.Fetch.Ports = []uint16{netip.MustParseAddrPort(web.Listener.Addr().String()).Port()}
 	})

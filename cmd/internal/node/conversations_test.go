@@ -16,21 +16,21 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func lastPrompt(model *answertest.Server) string {
+func lastPrompt(model *llmtest.Server) string {
 	requests := model.Requests()
 	return requests[len(requests)-1].Prompt()
 }
 
 func TestL3_Conversations(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
-	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
+	for _, check := range []func(*testing.T, *nodetest.Server, *llmtest.Server){
 		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules, mergedHitsKeepTheSettings,
 		responsesCiteFiles, responsesReportFailures, responsesFollowItemReferences, storedAnswersFollowTheirDocuments,
 	} {
@@ -39,7 +39,7 @@ func TestL3_Conversations(t *testing.T) {
 	}
 }
 
-func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	req := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "And tomorrow?",
 		Retrieval: &granaryv1.RetrievalConfig{
 			Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
@@ -61,7 +61,7 @@ func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *answerte
 	}
 }
 
-func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *answertest.Server) {
+func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *llmtest.Server) {
 	req := &granaryv1.AskRequest{
 		KnowledgeBase: "handbook",
 		Question:      "Sundays?",
@@ -83,7 +83,7 @@ func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *a
 	}
 }
 
-func mergedHitsKeepTheSettings(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func mergedHitsKeepTheSettings(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	createKB(t, s, "fruit")
 	s.Settle(t, s.AddText(t, "fruit", "fruit.md", "# A\n\nApples. "+strings.Repeat("They are red. ",
 		150)+"\n\n# B\n\nPlums.").GetName())
@@ -146,7 +146,7 @@ func respond(t *testing.T, s *nodetest.Server, fields string) (status int, out [
 	return status, out
 }
 
-func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) {
+func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *llmtest.Server) {
 	const fields = officeQuestion + `,"include":["file_search_call.results"]`
 	_, got := respond(t, s, fields)
 	whole := got[0]
@@ -190,7 +190,7 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 	}
 }
 
-func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func responsesReportFailures(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	_, unstored := respond(t, s, officeQuestion+`,"store":false`)
 	for fields, want := range map[string]string{
 		`"model":"gpt-any","input":"When?"`:                                                         "404 model",
@@ -208,10 +208,10 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 		}
 	}
 	for finish, want := range map[string]string{"length": "incomplete", "abort": "failed"} {
-		model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
-			answertest.Begin(w)
-			answertest.Piece(w, "It opens at 8 [1]. And ")
-			answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"`+finish+`"}]}`)
+		model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
+			llmtest.Begin(w)
+			llmtest.Piece(w, "It opens at 8 [1]. And ")
+			llmtest.Event(w, `{"choices":[{"delta":{},"finish_reason":"`+finish+`"}]}`)
 		})
 		_, events := respond(t, s, officeQuestion+`,"stream":true`)
 		raised := slices.ContainsFunc(events, func(e openAIResponse) bool {
@@ -224,7 +224,7 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 	}
 }
 
-func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	_, first := respond(t, s, officeQuestion)
 	for id, answer := range map[string]string{strings.TrimPrefix(first[0].ID, "resp_"): " Das Büro öffnet um 8.", "expired": ""} {
 		status, _ := respond(
@@ -245,7 +245,7 @@ func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *answ
 }
 
 // M1: a stored answer belongs to its caller, and ends with the documents that it cites.
-func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	_, first := respond(t, s, officeQuestion)
 	_, second := respond(t, s, `"model":"handbook","input":"And the cars?","previous_response_id":"`+first[0].ID+`"`)
 	req := &granaryv1.AskRequest{
@@ -289,7 +289,7 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 }
 
 // INV17: with as_user, that user's access decides whether a stored answer is used.
-func storedAnswersFollowAccessRules(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+func storedAnswersFollowAccessRules(t *testing.T, s *nodetest.Server, model *llmtest.Server) {
 	const fields = officeQuestion + `,"granary":{"asUser":{"user":"ann"}}`
 	_, first := respond(t, s, fields)
 	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{

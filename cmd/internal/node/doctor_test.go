@@ -31,7 +31,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/s3/s3test"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -143,7 +143,7 @@ func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 	redis := redistest.Start(t, redistest.Options{Password: "password"})
 	qdrant := qdranttest.New(t, "")
 	var llm node.Config
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	model.CallTool("query", "{}", "A test [1].")
 	withLLM(model)(&llm)
 	store, seed := pg.EmptyDatabase(t), httptest.NewServer(nil)
@@ -157,7 +157,7 @@ func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 		"qdrant":   qdrant.Addr(),
 		"llm":      llm.Answers.URL,
 		"model":    llm.Answers.Model,
-		"llmkey":   fileWith(t, answertest.Key),
+		"llmkey":   fileWith(t, llmtest.Key),
 		"key":      fileWith(t, "password"),
 		"master":   newBackupEnv(t).masterKey,
 		"data":     t.TempDir(),

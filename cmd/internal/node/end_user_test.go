@@ -14,13 +14,13 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/auditchain"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	t.Parallel()
-	env, ctx, model := newBackupEnv(t), t.Context(), answertest.Start(t, "")
+	env, ctx, model := newBackupEnv(t), t.Context(), llmtest.Start(t, "")
 	s := env.start("", withLLM(model))
 	officeKB(t, s)
 	model.Say("It opens at 8 [1].")

@@ -26,7 +26,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/oidctest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -108,7 +108,7 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	hooks := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(hooks.Close)
 	idp := oidctest.Start(t)
-	s := nodetest.Start(t, withLLM(answertest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
+	s := nodetest.Start(t, withLLM(llmtest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
 		c.Fetch.Ports = []uint16{80, 443, 8080, 8443, idp.Port, hooks.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
 		for _, e := range edit {
 			e(c)

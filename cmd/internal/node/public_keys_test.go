@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -169,7 +169,7 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 
 func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 	t.Parallel()
-	env := newTeamEnv(t, withLLM(answertest.Start(t, "It is approved [1].")), behindProxy)
+	env := newTeamEnv(t, withLLM(llmtest.Start(t, "It is approved [1].")), behindProxy)
 	day := time.Now().UTC().Day()
 	key, name := env.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
 	got := []int{env.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
@@ -197,12 +197,12 @@ func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 	t.Parallel()
 	var prompt atomic.Value
-	model := answertest.Start(t, "")
-	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	model := llmtest.Start(t, "")
+	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 		prompt.Store(fmt.Sprint(q.Messages))
-		answertest.Begin(w)
-		answertest.Piece(w, "It is approved [1].")
-		answertest.End(w)
+		llmtest.Begin(w)
+		llmtest.Piece(w, "It is approved [1].")
+		llmtest.End(w)
 	})
 	env := newTeamEnv(t, withLLM(model))
 	ok(env.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{

@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -31,7 +31,7 @@ func fieldsRecord(id, fields string) *granaryv1.Record {
 }
 
 // startShop returns a server whose knowledge base "tickets" has three products.
-func startShop(t *testing.T, llm *answertest.Server) *nodetest.Server {
+func startShop(t *testing.T, llm *llmtest.Server) *nodetest.Server {
 	s := nodetest.Start(t, withLLM(llm))
 	create := &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "tickets", KeepVersions: durationpb.New(time.Hour)}
 	ok(s.KBs.CreateKnowledgeBase(t.Context(), create))(t)
@@ -110,7 +110,7 @@ func expectRecord(t *testing.T, got *structpb.Struct, wantJSON string) {
 
 func TestAFieldIsSearchedFilteredAndShownAtOnce_L7(t *testing.T) {
 	t.Parallel()
-	s := startShop(t, answertest.Start(t, "It is so [1]."))
+	s := startShop(t, llmtest.Start(t, "It is so [1]."))
 
 	hit := expectFirstRecord(t, s.Clients, "norvik", `metadata.brand = "Norvik" AND metadata.price < 40`, "kettle")
 	expectRecord(t, hit.GetRecord(), kettleJSON)
@@ -158,7 +158,7 @@ func TestAFieldIsSearchedFilteredAndShownAtOnce_L7(t *testing.T) {
 
 func TestSettingsChooseAndWeighTheSearchedFields_L7(t *testing.T) {
 	t.Parallel()
-	llm := answertest.Start(t, "It is so [1].")
+	llm := llmtest.Start(t, "It is so [1].")
 	s := startShop(t, llm)
 	expectFirstRecord(t, s.Clients, "quill", "", "lamp")
 
@@ -178,7 +178,7 @@ func TestSettingsChooseAndWeighTheSearchedFields_L7(t *testing.T) {
 
 func TestARecordFollowsItsMetadataAndItsVersions_L7(t *testing.T) {
 	t.Parallel()
-	s, ctx := startShop(t, answertest.Start(t, "")), t.Context()
+	s, ctx := startShop(t, llmtest.Start(t, "")), t.Context()
 	before := ok(s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: "tickets"}))(t).GetKnowledgeBase()
 	expectFirstRecord(t, s.Clients, "kettle", "", "kettle") // fills the cache
 
@@ -240,7 +240,7 @@ func TestAnUpsertWithoutADateClearsIt_N5(t *testing.T) {
 
 func TestAPublicKeyListsWhatItShows_L7(t *testing.T) {
 	t.Parallel()
-	s, ctx := startShop(t, answertest.Start(t, "")), t.Context()
+	s, ctx := startShop(t, llmtest.Start(t, "")), t.Context()
 	expectUpsert(t, s.Clients, "CREATED CREATED",
 		fieldsRecord("long", fmt.Sprintf(`{"story": %q, "unit price": 1}`, strings.Repeat("It goes on. ", 50))),
 		&granaryv1.Record{

@@ -19,7 +19,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -72,7 +72,7 @@ func uploadRecording(t *testing.T, c *nodetest.Clients, name string, data []byte
 }
 
 // citedStart has the LLM state a sentence and cite the best hit for it, and returns the citation's start.
-func citedStart(t *testing.T, c *nodetest.Clients, llm *answertest.Server, kb, sentence string) time.Duration {
+func citedStart(t *testing.T, c *nodetest.Clients, llm *llmtest.Server, kb, sentence string) time.Duration {
 	t.Helper()
 	llm.Say(strings.TrimSuffix(sentence, ".") + " [1].")
 	answer, err := ask(t.Context(), c, &granaryv1.AskRequest{KnowledgeBase: kb, Question: sentence})
@@ -85,7 +85,7 @@ func citedStart(t *testing.T, c *nodetest.Clients, llm *answertest.Server, kb, s
 func TestARecordingIsPaidForOnce_K8(t *testing.T) {
 	t.Parallel()
 	service, withService := startSpeechService(t)
-	llm := answertest.Start(t, "")
+	llm := llmtest.Start(t, "")
 	s := nodetest.Start(t, withService, withLLM(llm))
 	s.CreateKB(t, "talks")
 	wav := service.Record(70*time.Second, millTour()...)

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -106,7 +106,7 @@ func synthesizeMeeting(t *testing.T) (mp3 []byte, spoken []transcribetest.Senten
 func TestCitedTimesOfRealSpeechAreWithinFiveSeconds_K8(t *testing.T) {
 	testsize.Long(t)
 	transcribetest.NeedFFmpeg(t)
-	url, llm := startWhisper(t), answertest.Start(t, "")
+	url, llm := startWhisper(t), llmtest.Start(t, "")
 	s := nodetest.Start(t, withLLM(llm), func(c *node.Config) {
 		c.Transcription = node.TranscriptionConfig{URL: url, Language: "en", PartTime: whisperPart}
 	})

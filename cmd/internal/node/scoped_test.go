@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -205,7 +205,7 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 }
 
 func testTheFilterOfAScopedTokenCanOnlyBeNarrowed(t *testing.T, vectors func(*node.Config)) {
-	env := newTeamEnv(t, vectors, withLLM(answertest.Start(t, "It is approved [1].")))
+	env := newTeamEnv(t, vectors, withLLM(llmtest.Start(t, "It is approved [1].")))
 	red := env.token(&granaryv1.TokenScope{Filter: redOnly})
 	for range 3 { // the later rounds are answered from the cache
 		for c, want := range map[*nodetest.Clients]string{env.Clients: "blue red", red: "red", env.token(&granaryv1.TokenScope{Filter: "NOT " + redOnly}): "blue"} {

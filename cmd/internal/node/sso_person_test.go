@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/apptest"
 	"granary.dev/granary/internal/testkit/oidctest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -121,7 +121,7 @@ func (c *company) expectHistory(address, token, question string) {
 
 func TestAPersonJoinsMovesMarriesAndLeavesAndHerAddressesAreReused_M9_M7(t *testing.T) {
 	t.Parallel()
-	model := answertest.Start(t, "")
+	model := llmtest.Start(t, "")
 	model.Say("It is small [1].")
 	c, ctx := newCompany(t, oidctest.Entra, recheckOften, withLLM(model)), t.Context()
 	addBudgets(t, c.Clients, "wiki", personRules)

@@ -6,7 +6,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -15,8 +15,8 @@ func TestM6_ATenantsLLMAppliesOnEveryNodeAtOnce(t *testing.T) {
 	officeKB(t, c.Nodes[0].Server)
 
 	for i, word := range []string{"First", "Second"} {
-		llm := &granaryv1.Llm{Provider: "openai", Url: answertest.Start(t, word+" [1].").URL, Model: "small"}
-		ok(c.Nodes[i].LLMs.SetLlm(t.Context(), &granaryv1.SetLlmRequest{Llm: llm, ApiKey: new(answertest.Key)}))(t)
+		llm := &granaryv1.Llm{Provider: "openai", Url: llmtest.Start(t, word+" [1].").URL, Model: "small"}
+		ok(c.Nodes[i].LLMs.SetLlm(t.Context(), &granaryv1.SetLlmRequest{Llm: llm, ApiKey: new(llmtest.Key)}))(t)
 
 		for _, m := range c.Nodes {
 			question := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When is the office open?"}

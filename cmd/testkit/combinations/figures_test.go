@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 )
 
 // Some texts are uploaded as a picture, with the marker only in its pixels. What routes and the store have of such a
@@ -55,11 +55,11 @@ func markerOfPicture(picture image.Image) string {
 	return string(marker)
 }
 
-func asksForDescription(q answertest.Request) bool {
+func asksForDescription(q llmtest.Request) bool {
 	return strings.HasPrefix(q.Messages[0].Content, "You describe a picture")
 }
 
 // describePicture is an LLM that reads the text from a picture.
-func describePicture(w http.ResponseWriter, q answertest.Request) {
-	answertest.Whole(w, (&text{marker: markerOfPicture(q.Images()[0])}).content())
+func describePicture(w http.ResponseWriter, q llmtest.Request) {
+	llmtest.Whole(w, (&text{marker: markerOfPicture(q.Images()[0])}).content())
 }

@@ -19,7 +19,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 	"granary.dev/granary/storage/sealed"
 )
@@ -54,13 +54,13 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map, edits ...func
 	})
 	web := httptest.NewServer(mux)
 	t.Cleanup(web.Close)
-	llm := answertest.Start(t, "")
+	llm := llmtest.Start(t, "")
 	llm.SetHandler(s.answer)
 	masterKey, err := sealed.NewMasterKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), writeKey(t, []byte(answertest.Key))
+	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), writeKey(t, []byte(llmtest.Key))
 	s.web, s.masterKey = web.URL, writeKey(t, masterKey)
 	s.speech = transcribetest.Start(t)
 	speechKey := writeKey(t, []byte(transcribetest.Key))
@@ -128,7 +128,7 @@ var passagePattern = regexp.MustCompile(`dossier (` + markerPattern.String() + `
 var openPattern = regexp.MustCompile(`Open (\S+)!`)
 
 // answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
-func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+func (s *server) answer(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
 	if asksForDescription(q) { // on behalf of no reader
 		describePicture(w, q)
 		return
@@ -142,23 +142,23 @@ func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Req
 	}
 	s.mu.Unlock()
 	if !q.Stream { // rewrites a follow-up question
-		answertest.Whole(w, `["dossier"]`)
+		llmtest.Whole(w, `["dossier"]`)
 		return
 	}
-	answertest.Begin(w)
+	llmtest.Begin(w)
 	if id := openPattern.FindStringSubmatch(q.Prompt()); id != nil && q.Tools != nil && len(q.Messages) == 2 {
-		answertest.ToolCall(w, 0, "read", fmt.Sprintf(`{"id": %q}`, id[1]))
-		answertest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
-		answertest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
+		llmtest.ToolCall(w, 0, "read", fmt.Sprintf(`{"id": %q}`, id[1]))
+		llmtest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
+		llmtest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
 	}
 	passages := passagePattern.FindAllStringSubmatch(q.Prompt(), -1)
 	if passages == nil { // an empty reply would be a failure of the model
-		answertest.Piece(w, "NO_ANSWER")
+		llmtest.Piece(w, "NO_ANSWER")
 	}
 	for i, passage := range passages {
-		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
+		llmtest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
 	}
-	answertest.End(w)
+	llmtest.End(w)
 }
 
 func (s *server) takePrompts() string {

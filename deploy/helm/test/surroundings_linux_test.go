@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/hub/hubtest"
 	"granary.dev/granary/internal/pipeline/transformer"
@@ -125,10 +125,10 @@ func (s *surroundings) startBucket() {
 }
 
 func (s *surroundings) startLLM() {
-	llm := s.proxyTo(answertest.Start(s.t, llmAnswer+" [1].").URL)
+	llm := s.proxyTo(llmtest.Start(s.t, llmAnswer+" [1].").URL)
 	s.llm = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "Bearer "+s.currentPassword() {
-			r.Header.Set("Authorization", "Bearer "+answertest.Key)
+			r.Header.Set("Authorization", "Bearer "+llmtest.Key)
 		}
 		llm.ServeHTTP(w, r)
 	}))

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/llm"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -15,9 +15,9 @@ import (
 const chargeTimeout = 10 * time.Second
 
 // admitTokens refuses a question if the tenant has no LLM tokens left today.
-func (s answers) admitTokens(ctx context.Context, llm chosenLLM) (*answering.TokenUsage, error) {
-	if llm.isOwn {
-		return &answering.TokenUsage{}, nil
+func (s answers) admitTokens(ctx context.Context, chosen chosenLLM) (*llm.Usage, error) {
+	if chosen.isOwn {
+		return &llm.Usage{}, nil
 	}
 
 	quota, err := s.addTokens(ctx, 0)
@@ -26,12 +26,12 @@ func (s answers) admitTokens(ctx context.Context, llm chosenLLM) (*answering.Tok
 			"The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
 			With("limit", fmt.Sprint(quota.GetLimit())).After(time.Until(quota.GetResetTime().AsTime()))
 	}
-	return &answering.TokenUsage{Allowance: quota.GetRemaining()}, err
+	return &llm.Usage{Allowance: quota.GetRemaining()}, err
 }
 
 // chargeTokens records the tokens of an answer, also if its caller has left.
-func (s answers) chargeTokens(ctx context.Context, llm chosenLLM, used *answering.TokenUsage) {
-	if n := used.Input + used.Output; n > 0 && !llm.isOwn {
+func (s answers) chargeTokens(ctx context.Context, chosen chosenLLM, used *llm.Usage) {
+	if n := used.Input + used.Output; n > 0 && !chosen.isOwn {
 		if _, err := s.addTokens(context.WithoutCancel(ctx), n); err != nil {
 			s.Log.WarnContext(ctx, "failed to record LLM tokens", "tokens", n, "error", err)
 		}

@@ -40,7 +40,7 @@ func (s answers) answer(
 		Request:    req,
 		Assistants: assistants,
 		Backend:    toolAPI{s.base, req.GetAsUser()},
-		LLM:        llm,
+		LLM:        llm.LLM,
 		Used:       used,
 	}
 	end, err := s.write(ctx, job, run, send)

@@ -18,15 +18,15 @@ type TenantLLMs interface {
 	// Normalize validates settings without calling the LLM, and completes their URL. Its error is an *apierror.Error.
 	Normalize(llm *v1.Llm) error
 	// Answerer returns the client of a tenant's LLM.
-	Answerer(tenant string, llm *nodev1.TenantLlm) (answering.LLM, error)
+	Answerer(tenant string, llm *nodev1.TenantLlm) (*answering.LLM, error)
 	// Test calls an LLM, and describes how it failed.
 	Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmResponse, error)
 }
 
 // chosenLLM is the LLM that serves all steps of one question.
 type chosenLLM struct {
-	answering.LLM      // nil: neither the tenant nor the server has an LLM
-	isOwn         bool // the tenant pays for it, so the token quota does not apply
+	*answering.LLM      // nil: neither the tenant nor the server has an LLM
+	isOwn          bool // the tenant pays for it, so the token quota does not apply
 }
 
 // chooseLLM returns the LLM of the caller's tenant, or else the server's. An error does not fall back to the server's,

@@ -14,7 +14,7 @@ import (
 // Config is what the services need besides the backend. The gateway's Config documents each field.
 type Config struct {
 	MultiSearcher MultiSearcher
-	Answers       answering.LLM
+	Answers       *answering.LLM
 	TenantLLMs    TenantLLMs
 	AnswersAtOnce int
 	OnConsumption storeapi.ConsumptionFunc

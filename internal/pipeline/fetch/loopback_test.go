@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/pipeline/answer"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/llm"
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -48,8 +48,8 @@ func TestM6_OneErrorNamesTheFlagThatAllowsALocalSite(t *testing.T) {
 }
 
 func TestM6_ATenantsLLMIsGuardedWhenItIsDialled(t *testing.T) {
-	llm := answertest.Start(t, "Hello.")
-	address, err := url.Parse(llm.URL)
+	server := llmtest.Start(t, "Hello.")
+	address, err := url.Parse(server.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,11 +60,11 @@ func TestM6_ATenantsLLMIsGuardedWhenItIsDialled(t *testing.T) {
 		Ports:  []uint16{socket.Port()},
 		Lookup: func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{socket.Addr()}, nil },
 	})
-	w, err := answer.New(answer.Config{
-		Provider:        answer.OpenAI,
+	w, err := llm.New(llm.Config{
+		Provider:        llm.OpenAI,
 		BaseURL:         "http://llm.test:" + address.Port() + "/v1",
 		Model:           "small",
-		APIKey:          service.Secret(answertest.Key),
+		APIKey:          service.Secret(llmtest.Key),
 		TenantTransport: f.Client().Transport,
 	})
 	if err != nil {
@@ -72,11 +72,11 @@ func TestM6_ATenantsLLMIsGuardedWhenItIsDialled(t *testing.T) {
 	}
 	defer w.Close()
 
-	err = w.CheckAnswer(t.Context())
+	_, err = w.Complete(t.Context(), llm.Request{Messages: llm.NewMessages("Reply.", "Hello?")})
 	if err == nil || !strings.Contains(err.Error(), "fetch.allow_networks") {
 		t.Errorf("got %v", err)
 	}
-	if len(refused()) == 0 || len(llm.Requests()) > 0 {
-		t.Errorf("refused %v, and the LLM got %d requests", refused(), len(llm.Requests()))
+	if len(refused()) == 0 || len(server.Requests()) > 0 {
+		t.Errorf("refused %v, and the LLM got %d requests", refused(), len(server.Requests()))
 	}
 }

@@ -1,6 +1,6 @@
 import { element } from "./dom";
 
-// These follow the server's rules in internal/pipeline/answer/formulas.go.
+// These follow the server's rules in internal/answercheck/formulas.go.
 const code = /(`+|~{3,})[\s\S]*?\1/;
 const display = /\$\$[^`]{1,4000}?\$\$|\\\[[^`]{1,4000}?\\\]/;
 const inline = /\\\([^`\n]{1,4000}?\\\)|(?<![a-zA-Z\d])\$(?!\s)(?:(?!\. )[^$`\n]){1,4000}(?<![\s\\])\$(?![a-zA-Z\d])/;

@@ -1,0 +1,97 @@
+package answering
+
+import (
+	"context"
+	"strings"
+
+	"granary.dev/granary/gateway/answering/prompts"
+	"granary.dev/granary/gateway/chunklinks"
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/gateway/passages"
+	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/answercheck"
+	"granary.dev/granary/internal/llm"
+	"granary.dev/granary/internal/typedmeta"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// questionWith returns the input of the prompt that writes the answer.
+func questionWith(q prompts.Question, e *evidence.Evidence) prompts.Question {
+	q.Passages = passagesOf(e.Hits, q.Text)
+	q.Required = e.Required
+	q.Optional = e.Optional
+	q.Conclusions = e.Conclusions
+	q.MayLackRows = e.MayLackRows()
+	q.Figures = figuresOf(e)
+
+	var previous *v1.Hit
+	order := passages.ReadingOrder(e.Hits)
+	for position, at := range order {
+		hit := e.Hits[at]
+		isCut := position+1 < len(order) && continuesBlock(e.Hits[order[position+1]], hit)
+
+		q.Passages[at].Position = position
+		if isCut {
+			q.Passages[at].Text = textOf(hit, q.Text, isCut)
+		}
+		if passages.Follows(hit, previous) {
+			q.Passages[at].Continuation = textOf(passages.WithoutOverlap(hit, previous), q.Text, isCut)
+		}
+		previous = hit
+	}
+	return q
+}
+
+// continuesBlock reports whether only one byte lies between two hits, like the line end at a cut in a code block.
+func continuesBlock(h, previous *v1.Hit) bool {
+	return passages.Follows(h, previous) && h.GetStart() == previous.GetEnd()+1
+}
+
+// textOf returns a hit's text and its links. If it is cut within a block, the links go first, or they would stand in
+// the middle of code.
+func textOf(h *v1.Hit, question string, isCut bool) string {
+	text, links := typedmeta.PassageOf(h), chunklinks.List(h, question)
+	if isCut && links != "" {
+		return strings.TrimSpace(links) + "\n\n" + text
+	}
+	return text + links
+}
+
+func passagesOf(hits []*v1.Hit, question string) (out []answercheck.Passage) {
+	for _, h := range hits {
+		out = append(out, passageOf(h, question))
+	}
+	return out
+}
+
+func passageOf(h *v1.Hit, question string) answercheck.Passage {
+	p := answercheck.Passage{
+		Title: tools.Title(h),
+		Text:  textOf(h, question, false),
+		URL:   h.GetSourceUrl(),
+		Page:  int(h.GetPage()),
+	}
+	if h.GetDocumentTime() != nil {
+		p.Date = h.GetDocumentTime().AsTime()
+	}
+	if h.GetDocument() != "" {
+		p.ID = tools.ID(h)
+	}
+	p.IsFigure = h.GetFigure() != nil
+	p.FromTool = h.GetDocument() == ""
+	return p
+}
+
+// figuresOf offers the figures among the hits to the LLM.
+func figuresOf(e *evidence.Evidence) prompts.Figures {
+	load := func(ctx context.Context, hit int) (llm.Image, error) {
+		image, err := e.Image(ctx, hit, llm.ImageSize)
+		return llm.Image{
+			Data:      image.GetData(),
+			MediaType: image.GetMediaType(),
+			Width:     int(image.GetWidth()),
+			Height:    int(image.GetHeight()),
+		}, err
+	}
+	return prompts.Figures{Passages: e.Figures(), Load: load}
+}

@@ -1,0 +1,57 @@
+package answercheck
+
+import (
+	"slices"
+)
+
+// Statement is a part of an answer: a sentence, a table, a block of code.
+type Statement struct {
+	// Text is Markdown with its trailing white space. The concatenated statements form the answer.
+	Text string
+	// Passages lists the cited passages, numbered from 1. It is empty if the model cited none.
+	Passages []int
+	// Unsupported lists the figures of the text that the cited passages do not support.
+	Unsupported []string
+
+	rows []citedRow
+}
+
+// citedRow is a row of a table that has citations of its own.
+type citedRow struct {
+	line     int32 // in the statement's text, counted from 1
+	text     string
+	passages []int
+}
+
+// RowsCiting returns the lines of the text, counted from 1, that are rows of a table and cite a passage.
+func (s Statement) RowsCiting(passage int) (lines []int32) {
+	for _, row := range s.rows {
+		if slices.Contains(row.passages, passage) {
+			lines = append(lines, row.line)
+		}
+	}
+	return lines
+}
+
+// Renumber adds offset to the numbers of the cited passages.
+func (s *Statement) Renumber(offset int) {
+	shift := func(passages []int) (out []int) {
+		for _, n := range passages {
+			out = append(out, n+offset)
+		}
+		return out
+	}
+
+	s.Passages = shift(s.Passages)
+	for i := range s.rows {
+		s.rows[i].passages = shift(s.rows[i].passages)
+	}
+}
+
+// StartParagraph puts an empty line before the text.
+func (s *Statement) StartParagraph() {
+	s.Text = "\n\n" + s.Text
+	for i := range s.rows {
+		s.rows[i].line += 2
+	}
+}
