@@ -68,7 +68,7 @@ func (k *KB) AskStream(
 	question string,
 	edit ...func(*granaryv1.AskRequest),
 ) (*Answer, iter.Seq2[*Statement, error]) {
-	request := &granaryv1.AskRequest{KnowledgeBase: k.ID, Question: question}
+	request := &granaryv1.AskRequest{KnowledgeBase: k.ID, Question: question, RepeatFound: true}
 	for _, change := range edit {
 		change(request)
 	}
@@ -107,7 +107,7 @@ func (a *Answer) addContext(message *granaryv1.AskResponse) {
 	if step := message.GetStep(); step != nil {
 		a.Steps = append(a.Steps, step)
 	} else if found := message.GetFound(); found != nil {
-		a.Hits = found.GetHits()
+		a.Hits = append(a.Hits, found.GetHits()[min(len(a.Hits), len(found.GetHits())):]...) // a second search adds some
 	}
 }
 

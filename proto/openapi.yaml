@@ -8501,6 +8501,11 @@ components:
             The LLM did not get all that the question needs, for example because research reached a limit.
             Show message to the reader.
           type: boolean
+        doubtful:
+          description: |-
+            The answer may be off topic: no search was confident of its hits, and the cited passages have few
+            of the answer's words. Show message to the reader.
+          type: boolean
         research:
           description: The answer was written in research mode.
           type: boolean
@@ -8572,6 +8577,9 @@ components:
             $ref: "#/components/schemas/Citation"
         uncited:
           description: The LLM cited no hit for this statement, so it may be a hallucination.
+          type: boolean
+        unanswered:
+          description: The statement names a part of the question that the passages do not answer.
           type: boolean
         unsupportedFigures:
           description: |-
@@ -8787,6 +8795,11 @@ components:
           description: |-
             Sends a message with only queries after each search. Otherwise the stream may be silent until the
             LLM starts to answer, because found waits for a possible second search.
+          type: boolean
+        repeatFound:
+          description: |-
+            Allows a second found among the statements, which has the hits of the first at the same positions,
+            and then more. Without it, an answer that has begun gets no second search for an open part.
           type: boolean
         trial:
           description: Marks a test question, which is excluded from analytics, as in SearchRequest.

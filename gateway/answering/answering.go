@@ -5,8 +5,8 @@
 // Invariants:
 //   - Every passage could have been found by the question's own search: the request's knowledge bases, filter, user
 //     and revision apply to each.
-//   - The caller gets the passages once, before the first statement, and they are those that the citations number.
-//   - A question that is answered at once costs no call for a second search.
+//   - The caller gets a passage before the first statement that cites it, and its number never changes.
+//   - A complete answer streams from its first citation, and costs no call for a second search.
 package answering
 
 import (
@@ -38,10 +38,10 @@ type Backend interface {
 // Listener receives an answer as it is written. An error ends the answer.
 type Listener interface {
 	Step(step *v1.ResearchStep) error
-	// Assembled precedes each attempt of the LLM. A second search replaces the context of the first.
+	// Assembled precedes each attempt of the LLM. A second context lists the sources of the first too.
 	Assembled(ctx context.Context, c *Context) error
-	// Found is called once, with the context that the statements cite.
-	Found(c *Context) error
+	// Found has the passages that the statements cite. It comes again, with more, only if the request allows that.
+	Found(found *v1.SearchResponse, queries []string) error
 	Statement(s *v1.AnswerStatement) error
 }
 
@@ -80,16 +80,13 @@ func (j *Job) Run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 
-	assembled, err := j.assemble(ctx, plan, ranked)
+	assembled, err := j.assemble(ctx, plan, ranked, nil)
 	if err != nil {
 		return Result{}, err
 	}
 
 	began := time.Now()
-	written, err := j.generate(ctx, assembled, assembled.allowsSecondSearch())
-	if err == nil && written.isWithheld {
-		written, err = j.searchAgain(ctx, plan, first, written)
-	}
+	written, err := j.answer(ctx, plan, assembled)
 	if err != nil {
 		return Result{}, err
 	}

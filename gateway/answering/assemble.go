@@ -18,8 +18,10 @@ type Context struct {
 	*evidence.Evidence
 	Queries []string // that were searched for, starting with the question
 
-	search *v1.SearchResponse // see [ranking.search]
-	steps  int                // of research
+	search  *v1.SearchResponse // see [ranking.search]
+	ranked  []*v1.Hit          // see [ranking.withNeighbours]
+	earlier *earlierAttempt    // nil before a second search
+	steps   int                // of research
 }
 
 // Found returns the context as the API shows it: as the hits of a search.
@@ -32,16 +34,21 @@ func (c *Context) Found() *v1.SearchResponse {
 // assemble decides what the LLM reads. All passages share the budget of one prompt, in this order: what the question
 // asks for by name, date or calculation, the hits with what the previous answer cited, and the text around the hits.
 // Only a whole document may take several prompts.
-func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking) (*Context, error) {
+func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking, earlier *earlierAttempt) (*Context, error) {
 	c := &Context{
 		Evidence: evidence.New(j.Backend, j.Request, ranked.search),
 		Queries:  ranked.queries,
 		search:   ranked.search,
+		ranked:   ranked.withNeighbours,
+		earlier:  earlier,
 	}
 	budget := j.LLM.Budget()
 	question := cmp.Or(plan.Standalone, j.Request.GetQuestion())
 
 	j.recall(ctx, c, budget.Prompt)
+	if earlier != nil {
+		j.keepEarlier(c)
+	}
 	c.Complete(ctx, question, plan.Intent, budget)
 
 	if !j.usesResearch(c) {
@@ -81,7 +88,7 @@ func (j *Job) expand(c *Context, ranked ranking) {
 	c.Hits = slices.Concat(c.Hits, slices.DeleteFunc(passages.Expand(kept), isChosen))
 
 	if len(c.Hits) > chosen {
-		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(questionWith(j.questionFor(c), c.Evidence)))]
+		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(j.promptFor(c)))]
 	}
 	c.Optional = len(c.Hits) - chosen
 }

@@ -15,7 +15,23 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// questionWith returns the input of the prompt that writes the answer.
+// promptFor returns the input of the prompt that writes the answer.
+func (j *Job) promptFor(c *Context) prompts.Question {
+	q := questionWith(j.questionFor(c), c.Evidence)
+	q.MaySearchAgain = j.allowsSecondSearch(c)
+	if c.earlier == nil {
+		return q
+	}
+
+	// The request limits the length of the whole answer.
+	const bytesPerToken = 4
+	if q.Begun = c.earlier.sent; q.MaxTokens > 0 {
+		q.MaxTokens = max(1, q.MaxTokens-len(strings.Join(q.Begun, ""))/bytesPerToken)
+	}
+	return q
+}
+
+// questionWith adds the evidence to a question.
 func questionWith(q prompts.Question, e *evidence.Evidence) prompts.Question {
 	q.Passages = passagesOf(e.Hits, q.Text)
 	q.Required = e.Required

@@ -20,31 +20,3 @@ func isProseRefusal(s *v1.AnswerStatement) bool {
 	start := proseRefusal.FindString(s.GetText())
 	return s.GetUncited() && start != "" && !goesOn.MatchString(s.GetText()[len(start):])
 }
-
-// refusalFilter holds back a first statement that sounds like a refusal, until another shows that it was none.
-type refusalFilter struct {
-	next func(*v1.AnswerStatement) error
-
-	held     *v1.AnswerStatement
-	hasBegun bool
-}
-
-func (f *refusalFilter) add(s *v1.AnswerStatement) error {
-	isFirst := !f.hasBegun
-	f.hasBegun = true
-	if isFirst && isProseRefusal(s) {
-		f.held = s
-		return nil
-	}
-
-	if held := f.held; held != nil {
-		f.held = nil
-		if err := f.next(held); err != nil {
-			return err
-		}
-	}
-	return f.next(s)
-}
-
-// hasRefused reports whether the answer so far is only a refusal.
-func (f *refusalFilter) hasRefused() bool { return f.held != nil }

@@ -21,17 +21,13 @@ func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
 
 		`Ошибка гласит "I cannot find the file".`: false,
 	} {
-		var sent string
-		f := refusalFilter{next: func(s *v1.AnswerStatement) error {
-			sent += s.GetText()
-			return nil
-		}}
+		var d draft
 		for text := range strings.SplitAfterSeq(reply, ". ") {
-			_ = f.add(&v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")})
+			d.statements = append(d.statements, &v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")})
 		}
 
-		if f.hasRefused() != isRefusal || isRefusal && sent != "" || !isRefusal && sent != reply {
-			t.Errorf("%q is sent as %q", reply, sent)
+		if d.isRefusal() != isRefusal {
+			t.Errorf("%q: want a refusal: %v", reply, isRefusal)
 		}
 	}
 }

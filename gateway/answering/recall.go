@@ -43,7 +43,8 @@ func (j *Job) recall(ctx context.Context, c *Context, promptBytes int) {
 	defer cancel()
 
 	if cited := j.readCited(ctx, c, promptBytes/citedShare); len(cited) > 0 {
-		j.keepCited(c, cited)
+		c.supplement(min(hitsBeforeCited, len(c.Hits)), cited)
+		j.keepLimits(c)
 		return
 	}
 	if !c.mayExpand() {
@@ -71,10 +72,8 @@ func (j *Job) readCited(ctx context.Context, c *Context, maxBytes int) (cited []
 	return cited
 }
 
-// keepCited adds cited passages. If the context may not grow, they take the places of the last hits.
-func (j *Job) keepCited(c *Context, cited []*v1.Hit) {
-	c.supplement(min(hitsBeforeCited, len(c.Hits)), cited)
-
+// keepLimits lets added passages take the places of the last hits, if the context may not grow.
+func (j *Job) keepLimits(c *Context) {
 	if !c.mayExpand() {
 		c.Hits = limitHits(c.Hits, int(settingsOf(c.search).GetTopN()), j.maxPerDocument(c.search))
 	}

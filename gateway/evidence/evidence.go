@@ -66,7 +66,8 @@ func (e *Evidence) scoped(ctx context.Context) context.Context {
 	return tools.Within(ctx, scope)
 }
 
-func indexOf(hits []*v1.Hit, h *v1.Hit) int {
+// IndexOf returns the index of the same passage among some hits, or -1.
+func IndexOf(hits []*v1.Hit, h *v1.Hit) int {
 	return slices.IndexFunc(hits, func(o *v1.Hit) bool {
 		return o.GetStart() == h.GetStart() && o.GetDocument() == h.GetDocument() && o.GetText() == h.GetText()
 	})
@@ -79,5 +80,5 @@ func (e *Evidence) prepend(hits []*v1.Hit) {
 
 // withoutHits deletes the hits that are among others.
 func withoutHits(hits, others []*v1.Hit) []*v1.Hit {
-	return slices.DeleteFunc(hits, func(h *v1.Hit) bool { return indexOf(others, h) >= 0 })
+	return slices.DeleteFunc(hits, func(h *v1.Hit) bool { return IndexOf(others, h) >= 0 })
 }

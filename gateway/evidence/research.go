@@ -105,7 +105,7 @@ func (r *Research) add(result *tools.Result, maxBytes int) (hits []int) {
 		if maxBytes < 0 && len(hits) > 0 {
 			break
 		}
-		at := indexOf(r.Hits, h)
+		at := IndexOf(r.Hits, h)
 		if at < 0 {
 			at, r.Hits = len(r.Hits), append(r.Hits, h)
 		}

@@ -94,3 +94,25 @@ func WithoutOverlap(h, previous *v1.Hit) *v1.Hit {
 	out.Highlights, out.Sections = nil, nil // their offsets are those of the whole chunk
 	return out
 }
+
+// Distinct returns the first passage of each chunk.
+func Distinct(passages []*v1.Hit) (out []*v1.Hit) {
+	seen := make(map[place]bool)
+	for _, h := range passages {
+		if !seen[placeOf(h)] {
+			seen[placeOf(h)] = true
+			out = append(out, h)
+		}
+	}
+	return out
+}
+
+// Alternate takes distinct passages from two lists in turn.
+func Alternate(a, b []*v1.Hit) []*v1.Hit {
+	var out []*v1.Hit
+	both := min(len(a), len(b))
+	for i := range both {
+		out = append(out, a[i], b[i])
+	}
+	return Distinct(slices.Concat(out, a[both:], b[both:]))
+}

@@ -23,6 +23,8 @@ var (
 	Citations = lazyregexp.New(`(?i)\[\[` + citationList + `\]\]|\[` + citationList + `\]|【\d{1,3}[^】\n]{0,20}】|` +
 		`［` + citationList + `］|\(` + sourceLabel + `\d{1,3}` + furtherItems + `\)`)
 	cited = lazyregexp.New(`^(?:` + Citations.String() + `)`)
+	// citesFirst matches a line or a list item whose citation stands before its words.
+	citesFirst = lazyregexp.New(`^[ \t]*(?:[-*+] |\d{1,3}[.)] )?(?:` + Citations.String() + `)`)
 	// unfinished matches what may be the start of a citation.
 	unfinished = lazyregexp.New(
 		`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`,

@@ -112,12 +112,3 @@ func maskClosedCode(text string) string {
 	}
 	return out.String()
 }
-
-// refuses reports whether a statement has the word of a refusal, and does not just quote a constant of that name.
-func (c *checker) refuses(written string) bool {
-	if !strings.Contains(written, NoAnswer) {
-		return false
-	}
-	isQuotation := Citations.MatchString(written) || !strings.Contains(maskClosedCode(written), NoAnswer)
-	return !isQuotation || !c.quotes(Sanitize(NoAnswer))
-}

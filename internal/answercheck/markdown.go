@@ -13,7 +13,8 @@ import (
 
 var (
 	// ends matches what may follow a citation without a space.
-	ends = lazyregexp.New(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`)
+	ends       = lazyregexp.New(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`)
+	spacedWord = lazyregexp.New(`^ \pL`)
 	// entityStart matches an entity, and what may become one when a citation or a link is removed.
 	entityStart = lazyregexp.New(`^&(?:#|\w*(?:[;\[!(【［]|$))`)
 	mathStart   = lazyregexp.New(`\$|\\[(\[]|\\begin`)
@@ -125,7 +126,7 @@ func (r *markdownRewriter) prose(written string) []int {
 	if endsLine {
 		r.out = append(r.out, '\n')
 	}
-	r.outline.add(MaskCitations(line), r.cited, endsLine)
+	r.outline.add(line, r.cited, endsLine)
 	return r.cited
 }
 
@@ -288,6 +289,12 @@ func (r *markdownRewriter) cite(mark, behind string) int {
 			r.cited = append(r.cited, n)
 		}
 	}
+
+	// A citation before the first word takes its space with it.
+	if len(r.out) == 0 && r.lastByte() <= ' ' && spacedWord.MatchString(behind) {
+		return len(mark) + 1
+	}
+
 	r.out = bytes.TrimRight(r.out, " ")
 	r.checked = min(r.checked, len(r.out))
 

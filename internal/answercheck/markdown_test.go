@@ -119,6 +119,23 @@ func TestL3_ListItemsShareTheCitationAboveThem(t *testing.T) {
 	}
 }
 
+func TestL3_ALeadingCitationBelongsToWhatFollows(t *testing.T) {
+	for written, want := range map[string]string{
+		"[1] Ask first. Then wait.\n[2] It opens at 8.":        "[1][1][2]",
+		"[1] Ask first. [2] It opens at 8.\nEnjoy.":            "[1][2][]",
+		"- [1] Ask first. Then wait.\n- [2] It opens at 8.":    "[1][1][2]",
+		"Here it is.\n\n[1] Ask first.\n[2][1] It opens at 8.": "[][1][2 1]",
+
+		"Ask first. [1] It opens at 8. [2]\nEnjoy.": "[1][2][]",
+		"Ask first.\n[1]\nIt opens at 8.\n[2]":      "[1][2]",
+		"```\nls\n```\n[1] It opens at 8 [2].":      "[1][2]",
+	} {
+		if text, got := streamed(t, "", written); got != want || text[0] == ' ' {
+			t.Errorf("%q became %q, citing %s; want %s", written, text, got, want)
+		}
+	}
+}
+
 func TestL3_FormulasStayWhole(t *testing.T) {
 	for _, formula := range []string{`$\frac{x}{2}$`, `\(\sqrt[2]{y}\)`, `$q \in [1, 2]$`, `$n! = N$`, `$2^{k[1]}$`,
 		"$$\na &= b. B \\\\\n[1]\n$$", "\\[\nF = m a \\\\[2pt] b\n\\]"} {

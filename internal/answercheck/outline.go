@@ -10,6 +10,7 @@ import (
 // and the items share that citation.
 type outline struct {
 	levels  []level // the current line, preceded by the lines that it is nested under
+	isLed   bool    // the current line began with a citation, which applies until the next one
 	midLine bool    // the last statement ended within a line
 }
 
@@ -19,18 +20,23 @@ type level struct {
 	passages []int // cited by the line's latest sentence
 }
 
-// add records a line, or the part of it that belongs to one statement. text is without citations.
+// add records a line, or the part of it that belongs to one statement.
 func (o *outline) add(text string, passages []int, endsLine bool) {
-	content := strings.TrimLeft(text, " \t")
+	if !o.midLine {
+		o.isLed = citesFirst.MatchString(text)
+	}
+
+	content := strings.TrimLeft(MaskCitations(text), " \t")
 	switch last := len(o.levels) - 1; {
 	case strings.TrimSpace(content) == "":
 		if last >= 0 { // citations on a line of their own
 			o.levels[last].passages = Union(o.levels[last].passages, passages)
 		}
+	case o.midLine && o.isLed && len(passages) == 0:
 	case o.midLine && last >= 0:
 		o.levels[last].passages = passages
 	default:
-		depth := 2 * (len(text) - len(content))
+		depth := 2 * leadingSpace(text)
 		if listItem.MatchString(content) {
 			depth++
 		}
@@ -50,7 +56,12 @@ func (o *outline) addCode() {
 
 // inherited returns the citations of the nearest cited line that the current line is nested under.
 func (o *outline) inherited() []int {
-	for i := len(o.levels) - 2; i >= 0; i-- {
+	nearest := len(o.levels) - 2
+	if o.isLed {
+		nearest++
+	}
+
+	for i := nearest; i >= 0; i-- {
 		if len(o.levels[i].passages) > 0 {
 			return slices.Clone(o.levels[i].passages)
 		}

@@ -23,6 +23,8 @@ type Reader struct {
 	emit  func(Statement) error
 	mark  string // the prompt's delimiter
 
+	said map[string]bool // see [Reader.Continue]
+
 	known Style // of the model, before this output
 	style Style // of the rest of this output
 
@@ -42,6 +44,25 @@ type Reader struct {
 // NewReader returns a reader of the reply to a prompt, which has these passages and this delimiter.
 func NewReader(passages []Passage, mark string, known Style, emit func(Statement) error) *Reader {
 	return &Reader{check: newChecker(passages), emit: emit, mark: mark, known: known, style: known}
+}
+
+// Continue makes the output the rest of an answer that has these statements. Many models start again from the
+// beginning, so statements that repeat them are left out until the first new one.
+func (r *Reader) Continue(statements []string) {
+	r.said = make(map[string]bool)
+	for _, s := range statements {
+		r.said[wording(s)] = true
+	}
+}
+
+func (r *Reader) isRepeated(written string) bool {
+	return r.Emitted == 0 && len(r.said) > 0 && r.said[wording(written)]
+}
+
+// wording returns the words of a statement, without citations and markup.
+func wording(statement string) string {
+	isSeparator := func(r rune) bool { return !isWordRune(r) }
+	return strings.Join(strings.FieldsFunc(MaskCitations(statement), isSeparator), " ")
 }
 
 // Add processes a fragment. It returns the error of emit, or [llm.ErrStop].
@@ -165,8 +186,14 @@ func (r *Reader) statements(written []string) error {
 			w = strings.TrimLeft(w[end[1]:], " \t\r\n")
 		}
 		w = r.withoutEcho(w)
-		if plain := withPlainRefusal(w); r.check.refuses(plain) {
-			if r.Cited == 0 {
+		if r.isRepeated(w) {
+			continue
+		}
+
+		plain := withPlainRefusal(w)
+		isUnanswered := r.check.refuses(plain)
+		if isUnanswered {
+			if r.Cited == 0 && !r.Partial && !marksPart(plain) {
 				r.Refused = true
 				return llm.ErrStop
 			}
@@ -183,6 +210,8 @@ func (r *Reader) statements(written []string) error {
 		if s.Text == "" {
 			continue
 		}
+		s.Unanswered = isUnanswered
+
 		r.Emitted++
 		if len(s.Passages) > 0 {
 			r.Cited++

@@ -9,17 +9,6 @@ import (
 	"granary.dev/granary/internal/mdscan"
 )
 
-// NoAnswer is what the model writes when the passages do not answer the question.
-const NoAnswer = "NO_ANSWER"
-
-// unanswered takes the place of [NoAnswer] in an answer to a part of the question.
-const unanswered = "(no answer)"
-
-// withPlainRefusal undoes the Markdown escape that some models put into [NoAnswer].
-func withPlainRefusal(output string) string {
-	return strings.ReplaceAll(output, `NO\_ANSWER`, NoAnswer)
-}
-
 // Text with a special meaning is escaped in a prompt, and restored in the answer. The escape is a word joiner: it
 // breaks a token up, and the answer has the document's text whether the model copies it or not.
 const (

@@ -92,11 +92,26 @@ func (c *statementSplitter) take(n int) string {
 	return statement
 }
 
+// leading says what the citations between two statements stand before. Small models cite first, and then write.
+type leading int
+
+const (
+	leadsNothing  leading = iota // a code block or a table has no other place for its citations than the next line
+	leadsLine                    // if they begin a line with words
+	leadsSentence                // also within a line, because that began with a citation
+)
+
 // firstStatementLen returns the length of the first statement of written, or 0 if more input is
 // needed. before precedes it, and last means that the input is complete.
 func firstStatementLen(before, written string, last bool) int {
 	text := maskFormulas(written, last)
 	masked := MaskCitations(text)
+
+	afterProse, afterBlock := leadsLine, leadsNothing
+	if citesFirst.MatchString(before[strings.LastIndexByte(before, '\n')+1:] + text) {
+		afterProse, afterBlock = leadsSentence, leadsLine
+	}
+
 	for at := 0; ; {
 		at += leadingSpace(masked[at:])
 		start := strings.LastIndexByte(masked[:at], '\n') + 1
@@ -119,7 +134,7 @@ func firstStatementLen(before, written string, last bool) int {
 			// Reset the masks, because nothing in code opens a formula.
 			code := strings.TrimSuffix(written[:blockEnd], "\n")
 			after := maskFormulas(written[len(code):], last)
-			return statementEnd(code+after, code+MaskCitations(after), len(code), last)
+			return statementEnd(code+after, code+MaskCitations(after), len(code), last, afterBlock)
 		}
 
 		if strings.HasPrefix(line, "|") {
@@ -131,17 +146,17 @@ func firstStatementLen(before, written string, last bool) int {
 				at = end + 1
 				continue
 			}
-			return statementEnd(text, masked, end, last)
+			return statementEnd(text, masked, end, last, afterBlock)
 		}
 
 		if n := firstSentenceEnd(line, written[at:end], whole || last); n > 0 {
-			return statementEnd(text, masked, at+n, last)
+			return statementEnd(text, masked, at+n, last, afterProse)
 		}
 		if !whole {
 			return zeroIf(!last, len(text))
 		}
 		if !isLeadIn(line) && !isStepTitle(written[at:end]) {
-			return statementEnd(text, masked, end, last)
+			return statementEnd(text, masked, end, last, afterProse)
 		}
 		at = end
 	}
@@ -253,8 +268,8 @@ func continuesAfter(before, after string) bool {
 }
 
 // statementEnd extends a statement whose words end at at over the citations and white space that
-// follow. The next line's indentation is left to that line.
-func statementEnd(text, masked string, at int, last bool) int {
+// follow. The next line's indentation is left to that line, and so are the citations that lead the next statement.
+func statementEnd(text, masked string, at int, last bool, leads leading) int {
 	next := at + leadingSpace(masked[at:])
 	if !last && (next == len(text) || unfinished.MatchString(text[next:])) {
 		return 0
@@ -262,6 +277,17 @@ func statementEnd(text, masked string, at int, last bool) int {
 	if !last && !strings.ContainsFunc(masked[next:], isWordRune) && len(masked)-next < 16 {
 		return 0 // whether a sentence ended depends on how the next one begins
 	}
+
+	if next < len(text) {
+		lineStart := at + strings.LastIndexByte(text[at:next], '\n') + 1
+		switch {
+		case lineStart > at && leads >= leadsLine:
+			return lineStart
+		case leads == leadsSentence:
+			return at + leadingSpace(text[at:])
+		}
+	}
+
 	cited := at
 	for _, c := range Citations.FindAllStringIndex(text[at:next], -1) {
 		cited = at + c[1]

@@ -12,6 +12,8 @@ type Statement struct {
 	Passages []int
 	// Unsupported lists the figures of the text that the cited passages do not support.
 	Unsupported []string
+	// Unanswered means that it names a part of the question that the passages do not answer.
+	Unanswered bool
 
 	rows []citedRow
 }

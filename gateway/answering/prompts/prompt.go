@@ -30,6 +30,11 @@ type Question struct {
 	Optional int
 	Usage    *llm.Usage // receives the tokens of all calls; may be nil
 
+	// Begun has the statements that the user has already got, which the answer continues.
+	Begun []string
+	// MaySearchAgain means that a second search can follow, so the model names what it lacks before it answers.
+	MaySearchAgain bool
+
 	// MayLackRows means that the passages may be only some rows of a table, or some items of a list.
 	MayLackRows bool
 

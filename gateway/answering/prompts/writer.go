@@ -60,7 +60,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 	images := newImagePicker(q, w.config.MaxImages)
 
 	for parts := 1; ; parts++ {
-		separate := all.Cited+all.Uncited > 0
+		separate := all.Cited+all.Uncited+len(q.Begun) > 0
 		end, given, err := w.writePart(ctx, q, images, func(s answercheck.Statement) error {
 			s.Unsupported = checker.Unsupported(s, q.offset)
 			s.Renumber(q.offset)
@@ -149,6 +149,7 @@ func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit 
 	r := &answercheck.Reader{}
 	newOutput := func() llm.Output {
 		r = answercheck.NewReader(q.Passages[:built.given], built.mark, answercheck.Style(w.style.Load()), emit)
+		r.Continue(q.Begun)
 		return r.Add
 	}
 
@@ -177,7 +178,7 @@ func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit 
 		return End{}, w.model.OutOfTokensError(w.model.OutputLimit(q.MaxTokens))
 	}
 	return End{
-		Refused:   r.Refused || reply.Refused && r.Emitted == 0,
+		Refused:   r.Refused || r.Partial && r.Cited == 0 || reply.Refused && r.Emitted == 0,
 		Partial:   r.Partial,
 		Cited:     r.Cited,
 		Uncited:   r.Emitted - r.Cited,

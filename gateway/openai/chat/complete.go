@@ -116,7 +116,10 @@ func (c *reply) read(step, statement func(string)) (*v1.AnswerEnd, error) {
 	}
 	found := c.relay.First.GetFound()
 	c.text.hits, c.text.corrections = found.GetHits(), found.GetCorrections()
-	return c.relay.Statements(func(s *v1.AnswerStatement) { statement(c.text.statement(s)) })
+	return c.relay.Statements(
+		func(s *v1.AnswerStatement) { statement(c.text.statement(s)) },
+		func(m *v1.AskResponse) { c.text.hits = m.GetFound().GetHits() },
+	)
 }
 
 // whole writes the answer once it is complete.

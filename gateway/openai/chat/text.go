@@ -90,7 +90,7 @@ func (t *text) cite(hit int32) int {
 // statement renders a statement with its citations.
 func (t *text) statement(s *v1.AnswerStatement) string {
 	said, marks := citemarks.Place(s, func(hit int32) string { return fmt.Sprintf("[%d]", t.cite(hit)) })
-	if s.GetUncited() {
+	if s.GetUncited() && !s.GetUnanswered() {
 		marks = "(no source)"
 	}
 	out := conversation.WithMarks(said, marks, s.GetUnsupportedFigures())

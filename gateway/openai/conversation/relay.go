@@ -96,6 +96,7 @@ type Relay struct {
 // A reasoning effort selects the mode. Clients send one by default, so it is ignored if the caller may not use research mode.
 func (a API) Ask(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest, effort string) (*Relay, error) {
 	req.Steps = true
+	req.RepeatFound = true
 	req.Progress = true // the stream and its heartbeat begin with the first message
 
 	if effort != "" && req.Research == nil {
@@ -160,14 +161,16 @@ func (r *Relay) Steps(each func(*v1.ResearchStep)) (err error) {
 	return err
 }
 
-// Statements calls each for every statement, and returns the end of the answer.
-func (r *Relay) Statements(each func(*v1.AnswerStatement)) (end *v1.AnswerEnd, err error) {
+// Statements calls each for every statement, and found if a second search adds hits. It returns the end of the answer.
+func (r *Relay) Statements(each func(*v1.AnswerStatement), found func(*v1.AskResponse)) (end *v1.AnswerEnd, err error) {
 	for {
 		switch m, err := r.next(); {
 		case errors.Is(err, io.EOF):
 			return end, nil
 		case err != nil:
 			return nil, err
+		case m.GetFound() != nil:
+			found(m)
 		case m.GetStatement() != nil:
 			each(m.GetStatement())
 		case m.GetEnd() != nil:

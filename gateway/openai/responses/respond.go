@@ -76,7 +76,7 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b := newBuilder(in.echo(), relay)
 	var end *v1.AnswerEnd
 	if err == nil {
-		end, err = relay.Statements(b.addStatement)
+		end, err = relay.Statements(b.addStatement, b.addHits)
 	}
 	switch {
 	case err != nil && in.Stream:
@@ -96,6 +96,7 @@ type builder struct {
 	relay    *conversation.Relay
 	sequence int
 	results  []openai.FileSearchResult
+	call     *searchCall // nil unless the request has the tool
 
 	response response
 	message  message
@@ -150,6 +151,7 @@ func newBuilder(in echo, relay *conversation.Relay) *builder {
 
 func (b *builder) addSearchCall(id string, withResults bool) {
 	call := &searchCall{ID: id, Type: "file_search_call", Status: inProgress, Queries: []string{}}
+	b.call = call
 	b.response.Output = append(b.response.Output, call)
 	b.sendItem("response.output_item.added", object{"item": call})
 	for _, step := range []string{inProgress, "searching", completed} {
@@ -160,6 +162,19 @@ func (b *builder) addSearchCall(id string, withResults bool) {
 		call.Results = b.results
 	}
 	b.sendItem("response.output_item.done", object{"item": call})
+}
+
+// addHits takes the hits after a second search. The finished response lists them with the first.
+func (b *builder) addHits(m *v1.AskResponse) {
+	b.results = openai.FileSearchResults(m.GetFound())
+	if b.call == nil {
+		return
+	}
+
+	b.call.Queries = m.GetQueries()
+	if b.call.Results != nil {
+		b.call.Results = b.results
+	}
 }
 
 func (b *builder) addStatement(s *v1.AnswerStatement) {

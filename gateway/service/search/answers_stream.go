@@ -64,20 +64,21 @@ func (a *answerStream) Assembled(ctx context.Context, c *answering.Context) erro
 }
 
 // Found implements [answering.Listener].
-func (a *answerStream) Found(c *answering.Context) error {
-	if a.req.GetStore() {
+func (a *answerStream) Found(found *v1.SearchResponse, queries []string) error {
+	if a.req.GetStore() && a.id == "" {
 		a.id = uuid.NewString()
 	}
 	a.whole = &v1.GetAnswerResponse{
-		Found:      c.Found(),
-		Queries:    c.Queries,
+		Found:      found,
+		Queries:    queries,
+		Statements: a.whole.GetStatements(),
 		ClientData: a.req.GetClientData(),
 		CreateTime: timestamppb.New(a.turn.Asked),
 	}
 
 	return a.send(&v1.AskResponse{
-		Item:     &v1.AskResponse_Found{Found: a.whole.GetFound()},
-		Queries:  c.Queries,
+		Item:     &v1.AskResponse_Found{Found: found},
+		Queries:  queries,
 		TurnId:   a.saved.turnID(),
 		AnswerId: a.id,
 	})

@@ -85,6 +85,7 @@ func (s qualities) tryAnswer(
 		Question:      q.GetQuery(),
 		Retrieval:     req.GetRetrieval(),
 		Trial:         true,
+		RepeatFound:   true,
 	}
 	err = answers(s).ask(ctx, ask, func(m *v1.AskResponse) error {
 		text += m.GetStatement().GetText()

@@ -40,7 +40,7 @@ reads only the hits, unless you add --expand-context.`,
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: cmdutil.MinArgs("KB", "QUESTION"),
 	})
-	req := &granaryv1.AskRequest{Steps: true, Wait: true}
+	req := &granaryv1.AskRequest{Steps: true, Wait: true, RepeatFound: true}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0,
 		"wait for this revision before searching (read-your-writes)")
@@ -124,9 +124,11 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 		)
 	case m.GetFound() != nil:
 		nameKnowledgeBases(m.GetFound())
-		noteFailures(r.Printer, m.GetFound())
 		r.hits = m.GetFound().GetHits()
-		noteCorrections(r.Printer, m.GetFound())
+		if !r.begun {
+			noteFailures(r.Printer, m.GetFound())
+			noteCorrections(r.Printer, m.GetFound())
+		}
 	case m.GetQueuePosition() > 0:
 		r.Notef("waiting for other answers to finish: number %d in the queue", m.GetQueuePosition())
 	case m.GetStatement() != nil:
@@ -144,7 +146,7 @@ func (r *answerPrinter) statement(s *granaryv1.AnswerStatement) {
 	text, marks := citemarks.Place(s, func(hit int32) string { return r.mark(s, hit) })
 	text = output.Sanitize(forTerminal(text))
 	trimmed, between := strings.TrimRight(text, " \t\n"), " "
-	if s.GetUncited() {
+	if s.GetUncited() && !s.GetUnanswered() {
 		marks = "(no source)"
 	}
 	if marks != "" {

@@ -141,6 +141,9 @@ type AskRequest struct {
 	// Sends a message with only queries after each search. Otherwise the stream may be silent until the
 	// LLM starts to answer, because found waits for a possible second search.
 	Progress bool `protobuf:"varint,12,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Allows a second found among the statements, which has the hits of the first at the same positions,
+	// and then more. Without it, an answer that has begun gets no second search for an open part.
+	RepeatFound bool `protobuf:"varint,13,opt,name=repeat_found,json=repeatFound,proto3" json:"repeat_found,omitempty"`
 	// Marks a test question, which is excluded from analytics, as in SearchRequest.
 	Trial bool `protobuf:"varint,322,opt,name=trial,proto3" json:"trial,omitempty"`
 	// With store only: your own data, which GetAnswer returns.
@@ -339,6 +342,13 @@ func (x *AskRequest) GetSteps() bool {
 func (x *AskRequest) GetProgress() bool {
 	if x != nil {
 		return x.Progress
+	}
+	return false
+}
+
+func (x *AskRequest) GetRepeatFound() bool {
+	if x != nil {
+		return x.RepeatFound
 	}
 	return false
 }
@@ -580,6 +590,8 @@ type AnswerStatement struct {
 	Citations []*Citation `protobuf:"bytes,2,rep,name=citations,proto3" json:"citations,omitempty"`
 	// The LLM cited no hit for this statement, so it may be a hallucination.
 	Uncited bool `protobuf:"varint,3,opt,name=uncited,proto3" json:"uncited,omitempty"`
+	// The statement names a part of the question that the passages do not answer.
+	Unanswered bool `protobuf:"varint,4,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	// The numbers, dates and quotations of the statement that are not in its cited passages, and do not
 	// follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
 	UnsupportedFigures []string `protobuf:"bytes,320,rep,name=unsupported_figures,json=unsupportedFigures,proto3" json:"unsupported_figures,omitempty"`
@@ -634,6 +646,13 @@ func (x *AnswerStatement) GetCitations() []*Citation {
 func (x *AnswerStatement) GetUncited() bool {
 	if x != nil {
 		return x.Uncited
+	}
+	return false
+}
+
+func (x *AnswerStatement) GetUnanswered() bool {
+	if x != nil {
+		return x.Unanswered
 	}
 	return false
 }
@@ -782,6 +801,9 @@ type AnswerEnd struct {
 	// The LLM did not get all that the question needs, for example because research reached a limit.
 	// Show message to the reader.
 	Partial bool `protobuf:"varint,320,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The answer may be off topic: no search was confident of its hits, and the cited passages have few
+	// of the answer's words. Show message to the reader.
+	Doubtful bool `protobuf:"varint,8,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
 	// The answer was written in research mode.
 	Research bool `protobuf:"varint,321,opt,name=research,proto3" json:"research,omitempty"`
 	// Number of research steps.
@@ -876,6 +898,13 @@ func (x *AnswerEnd) GetOutputTokens() int64 {
 func (x *AnswerEnd) GetPartial() bool {
 	if x != nil {
 		return x.Partial
+	}
+	return false
+}
+
+func (x *AnswerEnd) GetDoubtful() bool {
+	if x != nil {
+		return x.Doubtful
 	}
 	return false
 }
@@ -1217,7 +1246,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xaa\t\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xcd\t\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1247,7 +1276,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12 \n" +
 	"\bresearch\x18\xc0\x02 \x01(\bH\x00R\bresearch\x88\x01\x01\x12\x15\n" +
 	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x1a\n" +
-	"\bprogress\x18\f \x01(\bR\bprogress\x12\x15\n" +
+	"\bprogress\x18\f \x01(\bR\bprogress\x12!\n" +
+	"\frepeat_found\x18\r \x01(\bR\vrepeatFound\x12\x15\n" +
 	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12+\n" +
 	"\vclient_data\x18\xc3\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\n" +
 	"clientData\x12$\n" +
@@ -1265,11 +1295,14 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x0equeue_position\x18\xc8\x01 \x01(\x05R\rqueuePosition\x12\x1c\n" +
 	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerId\x12\x18\n" +
 	"\aturn_id\x18\x92\t \x01(\tR\x06turnIdB\x06\n" +
-	"\x04item\"\xa5\x01\n" +
+	"\x04item\"\xc5\x01\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +
 	"\tcitations\x18\x02 \x03(\v2\x14.granary.v1.CitationR\tcitations\x12\x18\n" +
-	"\auncited\x18\x03 \x01(\bR\auncited\x120\n" +
+	"\auncited\x18\x03 \x01(\bR\auncited\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x04 \x01(\bR\n" +
+	"unanswered\x120\n" +
 	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\xfb\x01\n" +
 	"\bCitation\x12\x10\n" +
 	"\x03hit\x18\x01 \x01(\x05R\x03hit\x12\x1a\n" +
@@ -1280,7 +1313,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04page\x18\x06 \x01(\x05R\x04page\x12\x12\n" +
 	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
-	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\x93\x03\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xaf\x03\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
@@ -1289,7 +1322,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x05model\x18\x04 \x01(\tR\x05model\x12!\n" +
 	"\finput_tokens\x18\x05 \x01(\x03R\vinputTokens\x12#\n" +
 	"\routput_tokens\x18\x06 \x01(\x03R\foutputTokens\x12\x19\n" +
-	"\apartial\x18\xc0\x02 \x01(\bR\apartial\x12\x1b\n" +
+	"\apartial\x18\xc0\x02 \x01(\bR\apartial\x12\x1a\n" +
+	"\bdoubtful\x18\b \x01(\bR\bdoubtful\x12\x1b\n" +
 	"\bresearch\x18\xc1\x02 \x01(\bR\bresearch\x12\x1e\n" +
 	"\n" +
 	"step_count\x18\xc2\x02 \x01(\x05R\tstepCount\x12*\n" +

@@ -84,6 +84,9 @@ class AskRequest(Message):
     # Sends a message with only queries after each search. Otherwise the stream may be silent until the
     # LLM starts to answer, because found waits for a possible second search.
     progress: bool = False
+    # Allows a second found among the statements, which has the hits of the first at the same positions,
+    # and then more. Without it, an answer that has begun gets no second search for an open part.
+    repeat_found: bool = False
     # Marks a test question, which is excluded from analytics, as in SearchRequest.
     trial: bool = False
     # With store only: your own data, which GetAnswer returns.
@@ -130,6 +133,8 @@ class AnswerStatement(Message):
     citations: list[Citation] = []
     # The LLM cited no hit for this statement, so it may be a hallucination.
     uncited: bool = False
+    # The statement names a part of the question that the passages do not answer.
+    unanswered: bool = False
     # The numbers, dates and quotations of the statement that are not in its cited passages, and do not
     # follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
     unsupported_figures: list[str] = []
@@ -178,6 +183,9 @@ class AnswerEnd(Message):
     # The LLM did not get all that the question needs, for example because research reached a limit.
     # Show message to the reader.
     partial: bool = False
+    # The answer may be off topic: no search was confident of its hits, and the cited passages have few
+    # of the answer's words. Show message to the reader.
+    doubtful: bool = False
     # The answer was written in research mode.
     research: bool = False
     # Number of research steps.

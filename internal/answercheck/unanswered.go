@@ -1,0 +1,51 @@
+package answercheck
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/lazyregexp"
+)
+
+// NoAnswer is what the model writes when the passages do not answer the question.
+const NoAnswer = "NO_ANSWER"
+
+// unanswered takes the place of [NoAnswer] in an answer to a part of the question.
+const unanswered = "(no answer)"
+
+// withPlainRefusal undoes the Markdown escape that some models put into [NoAnswer].
+func withPlainRefusal(output string) string {
+	return strings.ReplaceAll(output, `NO\_ANSWER`, NoAnswer)
+}
+
+// refuses reports whether a statement has the word of a refusal, and does not just quote a constant of that name.
+func (c *checker) refuses(written string) bool {
+	if !strings.Contains(written, NoAnswer) {
+		return false
+	}
+	isQuotation := Citations.MatchString(written) || !strings.Contains(maskClosedCode(written), NoAnswer)
+	return !isQuotation || !c.quotes(Sanitize(NoAnswer))
+}
+
+var (
+	// labelledMark matches the word of a refusal in a cell of a table, or after a label, a heading or a question.
+	labelledMark = lazyregexp.New(
+		`(?m)(?:\|[^|\n]*|[\pL\pM\pN)"”'?][*_ ]*[:：?？–—-]|^(?:#+ |\*\*).*\n)[\s*_` + "`" + `]*` + NoAnswer,
+	)
+	// wholeLabel matches the labels that models put before any reply.
+	wholeLabel = lazyregexp.New(`(?i)^[\s#*_]*(?:final )?(?:answer|response|reply)[\s*_:]*` + NoAnswer)
+)
+
+// marksPart reports whether a statement refuses only a part of the question, as in "Oslo: NO_ANSWER". Otherwise the
+// citations that follow it would only explain the refusal.
+func marksPart(written string) bool {
+	return labelledMark.MatchString(written) && !wholeLabel.MatchString(written)
+}
+
+// UnansweredPart returns the label of a statement such as "Hotels in Oslo: (no answer)", or "".
+func UnansweredPart(statement string) string {
+	label, _, _ := strings.Cut(statement, unanswered)
+	if strings.Contains(label, "|") { // a cell means little without its table
+		return ""
+	}
+	return strings.Trim(label, " \t\n:：–—-*_#`")
+}
