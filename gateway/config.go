@@ -270,6 +270,7 @@ func (c *Config) tenantServices() tenancy.Config {
 		AnswersConfigured: c.Answers != nil,
 		TenantLLMsAllowed: c.TenantLLMs != nil,
 		Providers:         c.Providers,
+		PasswordsDisabled: c.Passwords.Disabled,
 		BaseURL:           func(ctx context.Context) string { return inprocess.BaseURL(c.PublicURL, requestOf(ctx)) },
 	}
 }

@@ -69,7 +69,8 @@ tags:
   - name: ProvisioningService
     description: |-
       The users and groups that an identity provider maintains in the caller's tenant. Providers do not call
-      this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it.
+      this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it. Besides admins, API keys with the
+      role `scim` may call it.
   - name: TenantService
     description: Settings, limits and usage of the caller's tenant.
   - name: UsageService
@@ -4058,7 +4059,7 @@ paths:
 
         Errors: INVALID_ARGUMENT
         (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-        IDENTITY_PROVIDER_FORBIDDEN).
+        IDENTITY_PROVIDER_FORBIDDEN, SSO_LOCKOUT).
 
         Required role: admin.
       x-granary-role: admin
@@ -4092,7 +4093,7 @@ paths:
       description: |-
         Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
 
-        Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+        Errors: FAILED_PRECONDITION (SSO_REQUIRED while the tenant requires single sign-on, SSO_LOCKOUT).
 
         Required role: admin.
       x-granary-role: admin
@@ -8159,12 +8160,15 @@ components:
         - role
       properties:
         role:
-          description: "The role: viewer, editor or admin."
+          description: |-
+            The role: viewer, editor or admin. An API key can instead have scim as its only role, in the whole
+            tenant, which allows provisioning and nothing else.
           type: string
           enum:
             - viewer
             - editor
             - admin
+            - scim
         workspace:
           description: Id of the workspace that the role applies to.
           type: string
@@ -11104,6 +11108,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        allowLockout:
+          description: Removes the provider even if the caller could then no longer sign in as an admin.
+          type: boolean
     DeleteKnowledgeBaseRequest:
       type: object
       required:
@@ -12313,6 +12320,7 @@ components:
                       - SQL_INVALID
                       - SQL_LIMIT
                       - SSO_FAILED
+                      - SSO_LOCKOUT
                       - SSO_REJECTED
                       - SSO_REQUIRED
                       - SSO_UNTESTED
@@ -13915,6 +13923,10 @@ components:
     GetIdentityProviderRequest:
       description: The request of GetIdentityProvider.
       type: object
+      properties:
+        check:
+          description: Also contacts the provider, and fills in `problems`. That can take ten seconds.
+          type: boolean
     GetIdentityProviderResponse:
       description: The response of GetIdentityProvider.
       type: object
@@ -13937,6 +13949,11 @@ components:
         scimUrl:
           description: The address that the provider needs for provisioning with SCIM.
           type: string
+        problems:
+          description: What `check` has found, such as a client secret that the provider rejects.
+          type: array
+          items:
+            $ref: "#/components/schemas/IdentityProviderProblem"
     GetImageRequest:
       type: object
       required:
@@ -14702,6 +14719,11 @@ components:
             - ""
             - viewer
             - editor
+        trustUnverifiedEmail:
+          description: |-
+            Treats an email address in one of `domains` as verified even if `email_verified` is false. Set it
+            only if users cannot choose their own address at the provider.
+          type: boolean
     IdentityProviderEndpoints:
       description: The addresses that a sign-in needs at a provider.
       type: object
@@ -14732,6 +14754,15 @@ components:
           type: array
           items:
             type: string
+    IdentityProviderProblem:
+      description: Something that an admin should correct about the identity provider.
+      type: object
+      properties:
+        message:
+          type: string
+        fix:
+          description: What to do about it.
+          type: string
     ImportKnowledgeBaseRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -19886,6 +19917,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        allowLockout:
+          description: Saves the settings even if the caller could then no longer sign in as an admin.
+          type: boolean
     SetIdentityProviderResponse:
       description: The response of SetIdentityProvider.
       type: object

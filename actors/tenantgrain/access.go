@@ -49,6 +49,9 @@ func (g *tenantGrain) getAccess(h *nodev1.Header, op *nodev1.TenantCall_GetAcces
 		out.IdentityProvider = wire.IdentityProviderWithSecret(g.tenant.SSO().IdentityProvider())
 	case q.GetIdentityProvider():
 		out.IdentityProvider = wire.IdentityProviderProto(g.tenant.SSO().IdentityProvider())
+		if q.GetAuthor() {
+			out.Author = g.ensureSSO().describeAuthor(h.GetPrincipal(), q.GetIdentity())
+		}
 	case q.GetKeyId() == "":
 		g.ensureSSO().completeAccess(q, out)
 	}

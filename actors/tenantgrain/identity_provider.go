@@ -77,3 +77,27 @@ func (p *singleSignOn) deleteProvider(c grain.Call, h *nodev1.Header, _ *nodev1.
 		warn:  warnIfUnmatched("Nothing was removed: this tenant has no identity provider of its own."),
 	})
 }
+
+// describeAuthor tells a gateway what a caller would be left with after changing the provider. stated may be nil.
+func (p *singleSignOn) describeAuthor(subject string, stated *nodev1.Identity) *nodev1.Author {
+	var next *tenant.Identity
+	if stated != nil {
+		next = new(identityOf(stated))
+		next.Own = true // settings that are not saved have no version
+	}
+
+	author := p.tenant.SSO().Author(subject, next)
+	out := &nodev1.Author{IsAdmin: author.IsAdmin, HasPassword: author.HasPassword}
+	if i := author.Identity; i != nil {
+		out.Identity = &nodev1.Identity{
+			Issuer:    i.Issuer,
+			Account:   i.Account,
+			Subject:   i.Subject,
+			Email:     i.Email,
+			Groups:    i.Groups,
+			Roles:     i.Roles,
+			Workspace: i.Workspace,
+		}
+	}
+	return out
+}

@@ -159,7 +159,13 @@ func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 			return events, nil
 		}
 
+		remaining = nil
 		for _, k := range keys {
+			// Revoking the provider's key would silently stop the deactivation of all later leavers.
+			if tenant.HasSCIMRole(k.Grants) {
+				remaining = append(remaining, k)
+				continue
+			}
 			events = append(events, p.tenant.RevokeKey(k.ID)...)
 		}
 		return events, nil
@@ -252,7 +258,9 @@ func (p *membership) memberProto(m tenant.Member) *granaryv1.Member {
 		out.Identities = append(out.Identities, identityProto(i))
 	}
 	for _, k := range p.tenant.Members().KeysOfMember(m.Email) {
-		out.ApiKeys = append(out.ApiKeys, "apiKeys/"+k.ID)
+		if !tenant.HasSCIMRole(k.Grants) { // clients offer to revoke these with the member
+			out.ApiKeys = append(out.ApiKeys, "apiKeys/"+k.ID)
+		}
 	}
 	if p.tenant.Members().HasValidInvitation(m, p.cfg.Now()) {
 		out.InvitationExpireTime = wire.Timestamp(m.Invitation.Expires)

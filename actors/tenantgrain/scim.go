@@ -68,7 +68,7 @@ func (p provisioning) put(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_
 	}
 
 	p.execute(c, h, command{
-		rule: func() ([]kb.Event, error) { return p.tenant.SCIM().Put(adminOf(h), change, p.cfg.Now()) },
+		rule: func() ([]kb.Event, error) { return p.tenant.SCIM().Provision(adminOf(h), change, p.cfg.Now()) },
 		reply: func() *nodev1.TenantReply {
 			stored, _ := p.tenant.SCIM().Find(r.GetIsGroup(), cmp.Or(r.GetId(), change.NewID))
 			result := &nodev1.TenantReply_ScimResource{ScimResource: p.resourceProto(stored, true)}

@@ -52,6 +52,9 @@ func (p *singleSignOn) beginRecheck(c grain.Call, _ *nodev1.Header, op *nodev1.T
 	now := p.cfg.Now()
 	m, _ := p.tenant.Members().FindID(op.BeginRecheck.GetMemberId())
 	token, state := p.tenant.SSO().DueRefreshToken(m, now), p.rechecks[m.ID]
+	if op.BeginRecheck.GetTrial() {
+		token = m.RefreshToken()
+	}
 
 	turn := &nodev1.RecheckTurn{}
 	if token != "" && !now.Before(state.next) {
@@ -68,6 +71,7 @@ func (p *singleSignOn) finishRecheck(c grain.Call, h *nodev1.Header, op *nodev1.
 	result := tenant.Recheck{
 		Used:         tenant.Secret(r.GetRefreshToken()),
 		Rejected:     r.GetRejected(),
+		Userinfo:     userinfoOf(r.GetConfirmation().GetUserinfo()),
 		Confirmation: p.confirmationOf(r.GetConfirmation()),
 	}
 	if i := r.GetConfirmation().GetIdentity(); i != nil {
@@ -75,7 +79,7 @@ func (p *singleSignOn) finishRecheck(c grain.Call, h *nodev1.Header, op *nodev1.
 	}
 
 	delete(p.rechecks, r.GetMemberId())
-	if !result.Rejected && result.Confirmation.Expires.IsZero() {
+	if !r.GetTrial() && !result.Rejected && result.Confirmation.Expires.IsZero() {
 		p.setRecheck(r.GetMemberId(), recheckState{next: p.cfg.Now().Add(recheckRetryDelay), hasFailed: true})
 	}
 
@@ -93,4 +97,14 @@ func (p *singleSignOn) setRecheck(memberID string, state recheckState) {
 		p.rechecks = make(map[string]recheckState)
 	}
 	p.rechecks[memberID] = state
+}
+
+func userinfoOf(info *nodev1.Userinfo) tenant.Userinfo {
+	return tenant.Userinfo{
+		Account:      info.GetAccount(),
+		Groups:       info.GetGroups(),
+		Roles:        info.GetRoles(),
+		StatesGroups: info.GetStatesGroups(),
+		StatesRoles:  info.GetStatesRoles(),
+	}
 }

@@ -26,12 +26,23 @@ func (i *issuer) isLoginSubject() bool {
 
 // isUnverified reports whether a token says that the address in a claim is not verified. xms_edov is the claim of
 // Microsoft Entra ID. Some issuers send these booleans as strings or numbers.
-func isUnverified(claims map[string]any, name string) bool {
+func (i *issuer) isUnverified(claims map[string]any, name string) bool {
 	return slices.ContainsFunc(verificationFlags(name), func(flag string) bool {
+		// xms_edov is false if another directory has claimed the address, for which no admin here can vouch.
+		if flag != "xms_edov" && i.isVouchedFor(claims, name) {
+			return false
+		}
+
 		value, there := claim(claims, flag)
 		text := fmt.Sprint(value)
 		return there && !strings.EqualFold(text, "true") && text != "1"
 	})
+}
+
+// isVouchedFor reports whether an admin trusts the address in a claim, whatever email_verified says.
+func (i *issuer) isVouchedFor(claims map[string]any, name string) bool {
+	address, _, _ := text(claims, name)
+	return i.provider.GetTrustUnverifiedEmail() && hasDomain(i.provider, domainOf(tenant.NormalizeEmail(address)))
 }
 
 // verificationFlags returns the claims that may say whether the address in a claim is verified.
@@ -52,7 +63,8 @@ func (i *issuer) verifiedEmail(claims map[string]any) string {
 		_, there := claim(claims, flag)
 		return there
 	})
-	if !hasFlag && !i.TrustEmail || isUnverified(claims, name) {
+	isTrusted := i.TrustEmail || i.isVouchedFor(claims, name)
+	if !hasFlag && !isTrusted || i.isUnverified(claims, name) {
 		return ""
 	}
 
@@ -65,7 +77,7 @@ func (i *issuer) verifiedEmail(claims map[string]any) string {
 
 // checkSubject refuses a subject that is an unverified email address, which anyone could have entered.
 func (i *issuer) checkSubject(claims map[string]any, subject string) error {
-	if i.isEmailSubject(claims, subject) && isUnverified(claims, i.Claims.Subject) {
+	if i.isEmailSubject(claims, subject) && i.isUnverified(claims, i.Claims.Subject) {
 		return errShape("unverified email")
 	}
 	return nil
@@ -85,7 +97,7 @@ func (i *issuer) aliases(claims map[string]any, subject string) (ids []string) {
 
 	// Without a preset, naming the claim is how release 0.6.0 let an admin trust its addresses.
 	isTrusted := i.provider.GetPreset() == "" || i.verifiedEmail(claims) != ""
-	if name := i.Claims.Email; name != "" && isTrusted && !isUnverified(claims, name) {
+	if name := i.Claims.Email; name != "" && isTrusted && !i.isUnverified(claims, name) {
 		if email, _, _ := text(claims, name); strings.Contains(email, "@") {
 			add(lowerEmail(email))
 		}

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/principal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // identity returns what a token states about its account, for the tenant to match with a member.
@@ -78,14 +79,18 @@ func (i *issuer) addresses(claims map[string]any) (all []string) {
 
 // admitsDomain reports whether the account belongs to one of the provider's domains, if it lists any.
 func (i *issuer) admitsDomain(claims map[string]any, verifiedEmail string) bool {
-	domain := verifiedEmail[strings.LastIndex(verifiedEmail, "@")+1:]
+	domain := domainOf(verifiedEmail)
 	if name := presetOf(i.provider).domainClaim; name != "" {
 		domain, _, _ = text(claims, name)
 	}
 
-	domains := i.provider.GetDomains()
-	return len(domains) == 0 ||
-		slices.ContainsFunc(domains, func(d string) bool { return lowerEmail(d) == lowerEmail(domain) })
+	return len(i.provider.GetDomains()) == 0 || hasDomain(i.provider, domain)
+}
+
+func domainOf(address string) string { return address[strings.LastIndex(address, "@")+1:] }
+
+func hasDomain(provider *v1.IdentityProvider, domain string) bool {
+	return slices.ContainsFunc(provider.GetDomains(), func(d string) bool { return lowerEmail(d) == lowerEmail(domain) })
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -30,10 +30,10 @@ type preset struct {
 }
 
 var presets = map[string]preset{
-	"oidc": {scopes: []string{"email", "profile"}, optionalScopes: []string{"offline_access"}},
+	"oidc": {scopes: []string{"email", "profile"}, optionalScopes: []string{"offline_access", groupsScope}},
 
 	// Only Okta's org authorization server has the scope groups. At a custom one, the admin adds a claim.
-	"okta": {name: "Okta", scopes: []string{"email", "profile", "offline_access"}, optionalScopes: []string{"groups"}},
+	"okta": {name: "Okta", scopes: []string{"email", "profile", "offline_access"}, optionalScopes: []string{groupsScope}},
 
 	"entra": {
 		name:               "Microsoft",

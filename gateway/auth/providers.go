@@ -50,6 +50,8 @@ type Providers struct {
 	mu     sync.Mutex
 	keys   map[string]*providerKeys // by tenant
 	closed bool
+	// rejectedClients has, by tenant, the version of the settings whose client the provider has last rejected.
+	rejectedClients map[string]int64
 }
 
 // providerKeys is the key set of one version of a tenant's provider.
@@ -75,6 +77,8 @@ func (t *Tokens) NewProviders(cfg ProvidersConfig) *Providers {
 		operators: t.operators,
 		now:       t.now,
 		keys:      make(map[string]*providerKeys),
+
+		rejectedClients: make(map[string]int64),
 
 		maxAge:               cfg.MaxAge,
 		maxAgeWithoutRefresh: cfg.MaxAgeWithoutRefresh,

@@ -103,6 +103,8 @@ func (p *Providers) checkSettings(tenant string, provider *v1.IdentityProvider) 
 		return errors.New("with use_id_token, leave audience empty, because ID tokens are issued to the client")
 	case strings.HasPrefix(audience, tenantAudiencePrefix) && audience != TenantAudience(tenant):
 		return fmt.Errorf("the audience %q names another tenant", audience)
+	case provider.GetTrustUnverifiedEmail() && len(provider.GetDomains()) == 0:
+		return errors.New("unverified addresses can be trusted only within your domains, so name at least one")
 	case p.operators[audience]:
 		return fmt.Errorf("the audience %q is reserved", audience)
 	case strings.Contains(c.Issuer, "?"):

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/oauth2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -60,6 +59,9 @@ func (p *Providers) FinishSignIn(
 			return c.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
 		},
 	)
+	if a.Tested == nil {
+		p.noteTokenResponse(a.Tenant, provider, err)
+	}
 	if err != nil {
 		return SignIn{}, p.explainTokenError(err, provider.GetClientSecret())
 	}
@@ -84,45 +86,33 @@ func (p *Providers) Recheck(
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, p.client), signInTimeout)
 	defer cancel()
 
-	tokens, err := requestTokens(clientOf(tenantID, provider, ""), func(c *oauth2.Config) (*oauth2.Token, error) {
-		return c.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
-	})
+	tokens, err := refresh(ctx, tenantID, provider, refreshToken)
+	p.noteTokenResponse(tenantID, provider, err)
 	switch {
 	case slices.Contains(grantEnded, errorCodeOf(err)):
 		return nil, tenant.SSORejectedError("The identity provider has ended the sign-in: %s.", errorCodeOf(err))
 	case err != nil:
 		return nil, p.explainTokenError(err, provider.GetClientSecret(), refreshToken)
-	case idTokenOf(tokens) == "": // OpenID Connect Core, section 12.2, allows that
-		return p.confirm(nil, tokens), nil
 	}
 
-	person, err := p.readPerson(ctx, p.issuerOf(tenantID, provider, p.keysOf(tenantID, provider)), tokens, "")
+	var person SignIn
+	i := p.issuerOf(tenantID, provider, p.keysOf(tenantID, provider))
+	if idTokenOf(tokens) == "" { // OpenID Connect Core, section 12.2, allows that
+		person.Confirmation = p.confirm(nil, tokens)
+		person.Confirmation.Userinfo, err = p.readUserinfo(ctx, i, tokens)
+	} else {
+		person, err = p.readPerson(ctx, i, tokens, "")
+	}
 	if err != nil {
 		return &nodev1.Confirmation{RefreshToken: refreshTokenOf(tokens)}, err
 	}
 	return person.Confirmation, nil
 }
 
-// checkSecret redeems a made-up code, to learn whether the provider rejects the client. A wrong secret would stop every
-// session. Any other response passes, since some providers look at the code first.
-func (p *Providers) checkSecret(ctx context.Context, provider *v1.IdentityProvider, tokenURL string) error {
-	if provider.GetClientSecret() == "" {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, p.client), fetchTime)
-	defer cancel()
-
-	client := clientOf("", provider, "")
-	client.Endpoint.TokenURL = tokenURL
-	_, err := requestTokens(client, func(c *oauth2.Config) (*oauth2.Token, error) {
-		return c.Exchange(ctx, "granary-checks-its-client-secret")
+func refresh(ctx context.Context, tenantID string, provider *v1.IdentityProvider, token string) (*oauth2.Token, error) {
+	return requestTokens(clientOf(tenantID, provider, ""), func(c *oauth2.Config) (*oauth2.Token, error) {
+		return c.TokenSource(ctx, &oauth2.Token{RefreshToken: token}).Token()
 	})
-	if errorCodeOf(err) == "invalid_client" {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonProviderInvalid,
-			"The identity provider rejects this client id or secret (invalid_client).")
-	}
-	return nil
 }
 
 // grantEnded lists the errors after which only a new sign-in helps. An expired client secret is not among them, because
@@ -207,7 +197,7 @@ func (p *Providers) explainTokenError(err error, secrets ...string) error {
 			"The identity provider's token endpoint returned HTTP %d.",
 			response.Response.StatusCode,
 		)
-	case response.ErrorCode == "invalid_client":
+	case isClientRejected(err):
 		return tenant.SSOFailedError(
 			"The identity provider has rejected Granary's client id or secret (invalid_client). " +
 				"Ask an admin whether the secret has expired.",

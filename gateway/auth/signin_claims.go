@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/zitadel/oidc/v3/pkg/oidc"
@@ -117,6 +119,33 @@ func (p *Providers) addUserinfo(ctx context.Context, i *issuer, claims map[strin
 	return nil
 }
 
+// readUserinfo returns the groups and roles after a refresh without an ID token, or nil if there is nowhere to ask.
+func (p *Providers) readUserinfo(ctx context.Context, i *issuer, tokens *oauth2.Token) (*nodev1.Userinfo, error) {
+	endpoint := i.provider.GetEndpoints().GetUserinfo()
+	if endpoint == "" {
+		return nil, nil
+	}
+
+	var claims map[string]any
+	if err := p.callAs(ctx, tokens, endpoint, "", &claims); err != nil {
+		return nil, err
+	}
+	if claims != nil && i.keys != nil {
+		i.addAccessTokenClaims(ctx, claims, tokens.AccessToken)
+	}
+
+	info := &nodev1.Userinfo{Account: i.account(claims)}
+	if groups, isIncomplete := i.groups(claims); !isIncomplete && len(groups) <= maxGroups {
+		info.Groups = sortedSet(groups)
+		_, info.StatesGroups = claim(claims, i.Claims.Groups)
+	}
+	if roles, err := i.roles(claims); err == nil {
+		info.Roles = sortedSet(roles)
+		_, info.StatesRoles = claim(claims, i.Claims.Roles)
+	}
+	return info, nil
+}
+
 // addGraphGroups replaces the pointer that Entra ID sends in place of more than 200 groups. Microsoft advises against
 // following the pointer itself, which may name a retired service. Graph is where userinfo is, also in national clouds.
 func (p *Providers) addGraphGroups(ctx context.Context, i *issuer, claims map[string]any, tokens *oauth2.Token) error {
@@ -194,7 +223,7 @@ func (i *issuer) addAccessTokenClaims(ctx context.Context, claims map[string]any
 // identify reads the claims of a sign-in as those of a token, and explains a rejection to the person.
 func (i *issuer) identify(verified checked) (*nodev1.Identity, error) {
 	if !i.admitsDomain(verified.claims, i.verifiedEmail(verified.claims)) {
-		if i.verifiedEmail(verified.claims) == "" {
+		if i.verifiedEmail(verified.claims) == "" && !i.provider.GetTrustUnverifiedEmail() {
 			return nil, tenant.UnverifiedEmailError()
 		}
 		return nil, tenant.SSORejectedError(
@@ -232,6 +261,9 @@ func describeGaps(i *issuer, c *nodev1.Confirmation) (warnings []string) {
 			warnings,
 			"Some groups are missing, so every rule that denies a group applies to this person.",
 		)
+	case presetOf(i.provider).usesGraph && slices.ContainsFunc(c.GetIdentity().GetGroups(), isGroupName):
+		warnings = append(warnings, "The token has names of groups. For a person in more than 200 groups, Granary gets "+
+			"only object IDs, so a rule that denies a name misses them. Have the claim state group IDs, or deny both.")
 	case len(c.GetIdentity().GetGroups()) == 0:
 		warnings = append(warnings, fmt.Sprintf(
 			"The claim %q has no groups, so only the groups in Granary's directory apply to this person.",
@@ -240,3 +272,8 @@ func describeGaps(i *issuer, c *nodev1.Confirmation) (warnings []string) {
 	}
 	return warnings
 }
+
+var objectID = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// isGroupName reports whether Entra ID has stated a group by anything but its object ID, such as its sAMAccountName.
+func isGroupName(group string) bool { return !objectID.MatchString(group) }

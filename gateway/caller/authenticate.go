@@ -258,7 +258,7 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 	if !ok {
 		return errors.New("gateway: no permission is set for " + procedure)
 	}
-	if !who.may(c, need) {
+	if !who.may(c, need) && !c.Principal.mayProvision(procedure) {
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"This request requires the %s role.", need.role).
 			With("required_role", need.role)

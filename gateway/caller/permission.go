@@ -65,6 +65,11 @@ func (p Principal) may(need permission) bool {
 	return false
 }
 
+// mayProvision reports whether the principal is a key for SCIM, and needs a method for that.
+func (p Principal) mayProvision(procedure string) bool {
+	return openToSCIMKeys[procedure] && tenant.HasSCIMRole(p.Grants)
+}
+
 // grantProtos converts a principal's grants for a grain.
 func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))

@@ -297,3 +297,11 @@ var openToScopedTokens = map[string]bool{
 	"/granary.v1.SearchService/Search":              true,
 	"/granary.v1.SearchService/Suggest":             true,
 }
+
+// openToSCIMKeys lists the only RPCs that a key with the role scim may call.
+var openToSCIMKeys = map[string]bool{
+	"/granary.v1.AccessService/WhoAmI":                   true,
+	"/granary.v1.ProvisioningService/DeleteScimResource": true,
+	"/granary.v1.ProvisioningService/ListScimResources":  true,
+	"/granary.v1.ProvisioningService/PutScimResource":    true,
+}

@@ -71,3 +71,26 @@ func (auth *Authenticator) recheck(tenantID, memberID string) {
 			slog.String("tenant", tenantID), slog.Any("error", err))
 	}
 }
+
+// BorrowRefreshToken calls use if it gets the turn at the caller's refresh token. use returns the token that has replaced
+// it, if any. Its context outlasts the call, because a new token must not get lost.
+func (auth *Authenticator) BorrowRefreshToken(p Principal, use func(context.Context, *nodev1.RecheckTurn) string) {
+	ctx, cancel := context.WithTimeout(auth.base, recheckTimeout)
+	defer cancel()
+
+	memberID := p.Person.GetMemberId()
+	begin := &nodev1.TenantCall_BeginRecheck{BeginRecheck: &nodev1.BeginRecheck{MemberId: memberID, Trial: true}}
+	reply, _ := auth.askTenant(ctx, p.Tenant, &nodev1.TenantCall{Operation: begin})
+	turn := reply.GetRecheckTurn()
+	if turn.GetRefreshToken() == "" {
+		return
+	}
+
+	finish := &nodev1.TenantCall_FinishRecheck{FinishRecheck: &nodev1.FinishRecheck{
+		MemberId:     memberID,
+		RefreshToken: turn.GetRefreshToken(),
+		Confirmation: &nodev1.Confirmation{RefreshToken: use(ctx, turn)},
+		Trial:        true,
+	}}
+	_, _ = auth.askTenant(ctx, p.Tenant, &nodev1.TenantCall{Operation: finish}) // at worst, the member signs in again
+}

@@ -107,7 +107,7 @@ func (a adapter) describe(w http.ResponseWriter, r *http.Request) {
 		AuthenticationSchemes: []scimlib.AuthenticationScheme{{
 			Type:             scimlib.AuthenticationTypeOauthBearerToken,
 			Name:             "API key",
-			Description:      "An API key that has the admin role in the whole tenant",
+			Description:      "An API key that has the role scim, or the admin role in the whole tenant",
 			SpecURI:          optional.NewString("https://www.rfc-editor.org/info/rfc6750"),
 			DocumentationURI: reference,
 			Primary:          true,

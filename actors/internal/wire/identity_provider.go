@@ -23,6 +23,8 @@ func IdentityProviderOf(p *granaryv1.IdentityProvider) tenant.IdentityProvider {
 		DefaultRole:  tenant.Role(p.GetDefaultRole()),
 		TrustEmail:   p.GetTrustEmail(),
 		Domains:      append([]string(nil), p.GetDomains()...),
+
+		TrustUnverifiedEmail: p.GetTrustUnverifiedEmail(),
 	}
 	if len(p.GetParameters()) > 0 {
 		out.Parameters = p.GetParameters()
@@ -72,6 +74,8 @@ func IdentityProviderProto(p *tenant.IdentityProvider) *granaryv1.IdentityProvid
 		DefaultRole:     string(p.DefaultRole),
 		TrustEmail:      p.TrustEmail,
 		Domains:         p.Domains,
+
+		TrustUnverifiedEmail: p.TrustUnverifiedEmail,
 	}
 	if e := p.Endpoints; e != nil {
 		out.Endpoints = &granaryv1.IdentityProviderEndpoints{

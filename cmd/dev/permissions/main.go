@@ -35,7 +35,7 @@ func main() {
 
 // generate returns the Go source of the table.
 func generate() ([]byte, error) {
-	var rows, free, scoped []string
+	var rows, free, scoped, scim []string
 	var err error
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
@@ -49,6 +49,9 @@ func generate() ([]byte, error) {
 				if permissionOf(methods.Get(j)).GetUncounted() {
 					free = append(free, fmt.Sprintf("%q: true,\n", procedure(methods.Get(j))))
 				}
+				if permissionOf(methods.Get(j)).GetScim() {
+					scim = append(scim, fmt.Sprintf("%q: true,\n", procedure(methods.Get(j))))
+				}
 				if permissionOf(methods.Get(j)).GetScoped() {
 					scoped = append(scoped, fmt.Sprintf("%q: true,\n", procedure(methods.Get(j))))
 				}
@@ -59,7 +62,7 @@ func generate() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return format.Source(fmt.Appendf(nil, template, sorted(rows), sorted(free), sorted(scoped)))
+	return format.Source(fmt.Appendf(nil, template, sorted(rows), sorted(free), sorted(scoped), sorted(scim)))
 }
 
 func sorted(lines []string) string { return strings.Join(slices.Sorted(slices.Values(lines)), "") }
@@ -78,6 +81,10 @@ var uncounted = map[string]bool{
 
 // openToScopedTokens lists the only RPCs that a scoped token may call.
 var openToScopedTokens = map[string]bool{
+%s}
+
+// openToSCIMKeys lists the only RPCs that a key with the role scim may call.
+var openToSCIMKeys = map[string]bool{
 %s}
 `
 

@@ -28,6 +28,8 @@ type Service struct {
 	Versions func() map[string]string
 	Ask      func(ctx context.Context, node string, req *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error)
 	Quotas   func(ctx context.Context, tenant string) ([]*v1.Quota, error)
+	// CheckProvider contacts the identity provider of a tenant, if that has one.
+	CheckProvider func(ctx context.Context, tenant string) ([]*v1.IdentityProviderProblem, error)
 }
 
 // Diagnose implements the service.
@@ -42,6 +44,7 @@ func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.Di
 	checks := []Check{
 		{"health", "no problems", s.checkHealth},
 		{"limits", "no tenant is near a limit", s.checkLimits},
+		{"sso", "the identity providers of tenants", s.checkIdentityProviders},
 		checkVersions(versions),
 	}
 	if s.Shared {

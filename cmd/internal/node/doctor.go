@@ -159,6 +159,8 @@ func (d diagnostics) service() *doctor.Service {
 		Versions: d.versions,
 		Ask:      n.cluster.DiagnoseOn,
 		Quotas:   d.quotas,
+
+		CheckProvider: n.checkIdentityProvider,
 	}
 }
 

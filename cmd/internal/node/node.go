@@ -88,6 +88,7 @@ type Node struct {
 	devSecrets nodekeys.Secrets // unencrypted, for the development servers of a cluster
 	auth       *auth.Authority  // signs tokens; nil: only external issuers do
 	tokens     *auth.Tokens
+	providers  *auth.Providers   // nil if tenants may have none
 	dev        *devserver.Server // nil without --dev, or without the gateway role
 	uploadKey  caller.Secret
 	pepper     caller.Secret      // keys the MACs of API keys

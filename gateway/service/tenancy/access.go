@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,6 +72,11 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	if (req.GetCallsPerMinute() != 0 || req.GetCreateScopedTokens()) && !s.Allows(kb.FeatureScopedTokens) {
 		return nil, kb.UpgradeUnfinished() // a tenant on an older node would ignore these fields
 	}
+	isSCIM := func(g *v1.AccessGrant) bool { return g.GetRole() == string(tenant.RoleSCIM) }
+	if slices.ContainsFunc(req.GetGrants(), isSCIM) && !s.Allows(kb.FeatureSCIMRole) {
+		return nil, kb.UpgradeUnfinished()
+	}
+
 	k, err := s.Auth.NewKey(caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {
 		return nil, err

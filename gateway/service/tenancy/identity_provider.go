@@ -21,6 +21,15 @@ type ProviderDiscoverer interface {
 	Discover(ctx context.Context, tenant string, provider *v1.IdentityProvider) (*v1.IdentityProviderEndpoints, error)
 	// FinishSignIn redeems the code of a test sign-in.
 	FinishSignIn(ctx context.Context, a auth.Attempt, p *v1.IdentityProvider, callbackURL string) (auth.SignIn, error)
+	// LimitScopes settles the default scopes of settings that have their endpoints.
+	LimitScopes(ctx context.Context, stored, next *v1.IdentityProvider, redirectURI string) *v1.IdentityProviderProblem
+	// Check returns the problems of a saved provider.
+	Check(ctx context.Context, tenant string, provider *v1.IdentityProvider) []*v1.IdentityProviderProblem
+
+	// These try settings on their author. See [auth.Providers].
+	RejectsClient(ctx context.Context, next *v1.IdentityProvider) bool
+	TryToken(tenant string, next *v1.IdentityProvider, authorization string) *nodev1.Identity
+	TryRefresh(ctx context.Context, tenant string, next *v1.IdentityProvider, token string) (*nodev1.Identity, string)
 }
 
 // identityProviders serves granary.v1.IdentityProviderService.
@@ -29,13 +38,20 @@ type identityProviders struct{ *base }
 // GetIdentityProvider implements the service.
 func (s identityProviders) GetIdentityProvider(
 	ctx context.Context,
-	_ *v1.GetIdentityProviderRequest,
+	req *v1.GetIdentityProviderRequest,
 ) (*v1.GetIdentityProviderResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{IdentityProvider: true}},
 	}, "")
 	if err := rpc.Check(reply.GetAccess(), err); err != nil {
 		return nil, err
+	}
+
+	var problems []*v1.IdentityProviderProblem
+	if req.GetCheck() {
+		if problems, err = s.check(ctx); err != nil {
+			return nil, err
+		}
 	}
 
 	tenant, server := caller.FromContext(ctx).Principal.Tenant, s.cfg.BaseURL(ctx)
@@ -46,7 +62,16 @@ func (s identityProviders) GetIdentityProvider(
 		SignInUrl:        signin.TenantURL(server, tenant),
 		ScimUrl:          server + "/scim/v2",
 		Forbidden:        s.cfg.Providers == nil,
+		Problems:         problems,
 	}, nil
+}
+
+func (s identityProviders) check(ctx context.Context) ([]*v1.IdentityProviderProblem, error) {
+	stored, err := s.readWithSecret(ctx)
+	if stored == nil || s.cfg.Providers == nil {
+		return nil, err
+	}
+	return s.cfg.Providers.Check(ctx, caller.FromContext(ctx).Principal.Tenant, stored), nil
 }
 
 // SetIdentityProvider implements the service.
@@ -56,6 +81,11 @@ func (s identityProviders) SetIdentityProvider(
 ) (*v1.SetIdentityProviderResponse, error) {
 	if err := s.complete(ctx, req.GetIdentityProvider()); err != nil {
 		return nil, err
+	}
+	if !req.GetAllowLockout() {
+		if err := s.checkLockout(ctx, req.GetIdentityProvider()); err != nil {
+			return nil, err
+		}
 	}
 
 	// The provider has had seconds to answer, in which the caller may have been removed.
@@ -79,17 +109,31 @@ func (s identityProviders) complete(ctx context.Context, provider *v1.IdentityPr
 	if !s.Allows(kb.FeatureIdentityProviders) || isNew && !s.Allows(kb.FeatureIdentities) {
 		return kb.UpgradeUnfinished()
 	}
+	if provider.GetTrustUnverifiedEmail() && !s.Allows(kb.FeatureUnverifiedEmail) {
+		return kb.UpgradeUnfinished()
+	}
 
+	stored, err := s.readWithSecret(ctx)
+	if err != nil {
+		return err
+	}
 	if provider.GetHasClientSecret() && provider.GetClientSecret() == "" {
-		if err := s.addStoredSecret(ctx, provider); err != nil {
+		if err := keepSecret(stored, provider); err != nil {
 			return err
 		}
 	}
 
-	var err error
+	tenantID := caller.FromContext(ctx).Principal.Tenant
 	provider.UpdateTime, provider.Endpoints = nil, nil
-	provider.Endpoints, err = s.cfg.Providers.Discover(ctx, caller.FromContext(ctx).Principal.Tenant, provider)
-	return err
+	if provider.Endpoints, err = s.cfg.Providers.Discover(ctx, tenantID, provider); err != nil {
+		return err
+	}
+
+	redirectURI := signin.RedirectURI(s.cfg.BaseURL(ctx), tenantID)
+	if problem := s.cfg.Providers.LimitScopes(ctx, stored, provider, redirectURI); problem != nil {
+		rpc.Warn(ctx, problem.GetMessage()+" "+problem.GetFix())
+	}
+	return nil
 }
 
 func (s identityProviders) checkAllowed() error {
@@ -101,17 +145,21 @@ func (s identityProviders) checkAllowed() error {
 	return nil
 }
 
-// addStoredSecret keeps the secret only for the same client. Otherwise an admin could have it sent to a server of theirs.
-func (s identityProviders) addStoredSecret(ctx context.Context, provider *v1.IdentityProvider) error {
+// readWithSecret returns the saved provider, or nil.
+func (s identityProviders) readWithSecret(ctx context.Context) (*v1.IdentityProvider, error) {
 	reply, err := s.AskTenantInternally(ctx, caller.FromContext(ctx).Principal.Tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{IdentityProvider: true}},
 	})
-	if err != nil {
-		return err
-	}
+	return reply.GetAccess().GetIdentityProvider(), err
+}
 
-	stored := reply.GetAccess().GetIdentityProvider()
-	if stored.GetIssuer() != provider.GetIssuer() || stored.GetClientId() != provider.GetClientId() {
+func isSameClient(a, b *v1.IdentityProvider) bool {
+	return a.GetIssuer() == b.GetIssuer() && a.GetClientId() == b.GetClientId()
+}
+
+// keepSecret keeps the secret only for the same client. Otherwise an admin could have it sent to a server of theirs.
+func keepSecret(stored, provider *v1.IdentityProvider) error {
+	if !isSameClient(stored, provider) {
 		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonProviderInvalid,
 			"The stored client secret belongs to another issuer or client id. Enter the secret of the new one.")
 	}
@@ -124,6 +172,12 @@ func (s identityProviders) DeleteIdentityProvider(
 	ctx context.Context,
 	req *v1.DeleteIdentityProviderRequest,
 ) (*emptypb.Empty, error) {
+	if !req.GetAllowLockout() {
+		if err := s.checkLockout(ctx, nil); err != nil {
+			return nil, err
+		}
+	}
+
 	key := rpc.TakeRequestID(&req.RequestId)
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteIdentityProvider{DeleteIdentityProvider: req}}
 	return s.ChangeTenant(ctx, call, key)

@@ -17,6 +17,7 @@ type Config struct {
 	Conversations     service.Conversations
 	AnswersConfigured bool
 	TenantLLMsAllowed bool
+	PasswordsDisabled bool
 	KeyPepper         caller.Secret
 	CheckScopeFilter  func(filter string) error
 	WebhookSecrets    WebhookSecrets

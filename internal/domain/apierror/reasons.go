@@ -135,6 +135,7 @@ const (
 	ReasonSSOFailed             = "SSO_FAILED"
 	ReasonSSORejected           = "SSO_REJECTED"
 	ReasonSSORequired           = "SSO_REQUIRED"
+	ReasonSSOLockout            = "SSO_LOCKOUT"
 	ReasonSSOUntested           = "SSO_UNTESTED"
 	ReasonMemberDeactivated     = "MEMBER_DEACTIVATED"
 	ReasonProviderForbidden     = "IDENTITY_PROVIDER_FORBIDDEN"

@@ -72,6 +72,9 @@ const (
 	FeatureTableReadings
 	FeatureFolderRules
 
+	FeatureUnverifiedEmail
+	FeatureSCIMRole
+
 	FeatureLiveRestore
 
 	featureCount
@@ -157,6 +160,9 @@ var features = [featureCount]struct {
 
 	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
 	FeatureFolderRules:   {FormatEighth, "access rules of folders, and listing the documents of a folder"},
+
+	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
+	FeatureSCIMRole:        {FormatEighth, "API keys with the role `scim`"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

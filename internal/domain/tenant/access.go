@@ -221,12 +221,7 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
 			"expire_time must be in the future")
 	}
-	for _, g := range k.Grants {
-		if err := t.checkGrant(g); err != nil {
-			return nil, err
-		}
-	}
-	if err := checkNoEscalation(giver, k.Grants); err != nil {
+	if err := t.checkKeyGrants(giver, k); err != nil {
 		return nil, err
 	}
 	if have, taken := t.Key(k.ID); taken && !bytes.Equal(have.MAC, k.MAC) {
@@ -236,6 +231,19 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 		return nil, nil
 	}
 	return []kb.Event{&KeyCreated{Key: k}}, nil
+}
+
+func (t *Tenant) checkKeyGrants(giver []Grant, k APIKey) error {
+	if HasSCIMRole(k.Grants) {
+		return checkSCIMKey(giver, k)
+	}
+
+	for _, g := range k.Grants {
+		if err := t.checkGrant(g); err != nil {
+			return err
+		}
+	}
+	return checkNoEscalation(giver, k.Grants)
 }
 
 func tooMany(what string, most int) *apierror.Error {

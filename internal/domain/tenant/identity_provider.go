@@ -35,6 +35,8 @@ type IdentityProvider struct {
 	TrustEmail   bool     `json:"trust_email,omitempty"`
 	Domains      []string `json:"domains,omitempty"`
 
+	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"` // within Domains
+
 	Endpoints *ProviderEndpoints `json:"endpoints,omitempty"` // nil without a ClientID
 
 	// Updated is also the version of the settings. What was authenticated under another version has ended.

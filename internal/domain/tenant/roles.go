@@ -61,7 +61,7 @@ func AllowsTenant(grants []Grant, need Role) bool {
 // IsEndUser reports whether grants allow nothing beyond viewing. Such callers cannot use the
 // share of a rate limit that is reserved for editors and admins, see [AdminShare].
 func IsEndUser(grants []Grant) bool {
-	return !slices.ContainsFunc(grants, func(g Grant) bool { return g.Role.Covers(RoleEditor) })
+	return !slices.ContainsFunc(grants, func(g Grant) bool { return g.Role.Covers(RoleEditor) || g.Role == RoleSCIM })
 }
 
 // AllowsKB reports whether grants give need in the knowledge base id, which is in

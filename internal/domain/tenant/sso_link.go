@@ -151,6 +151,9 @@ func (s *SSO) Relink(by Admin, name string, forgetGroups bool, now time.Time) (e
 	}
 
 	for _, m := range chosen {
+		if err := s.checkOwnRelink(by, m); err != nil {
+			return nil, err
+		}
 		if slices.ContainsFunc(m.Identities, Identity.isLinked) || forgetGroups && len(m.Identities) > 0 {
 			events = append(
 				events,

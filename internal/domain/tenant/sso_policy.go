@@ -81,7 +81,7 @@ func (s *SSO) checkNoLockout(by Admin, next SSOPolicy) error {
 	case !s.policy.Required && !slices.ContainsFunc(members.list, usesSSO):
 		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSOUntested,
 			"No member has used single sign-on yet. Sign in with it once before you require it.")
-	case isMember && !usesSSO(caller) && !slices.Contains(next.Exempt, caller.ID):
+	case isMember && (!usesSSO(caller) || s.mayNeedPassword(caller)) && !slices.Contains(next.Exempt, caller.ID):
 		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSOUntested,
 			"This could lock you out. Sign in with single sign-on first, or exempt yourself.")
 	}

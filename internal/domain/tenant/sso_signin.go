@@ -34,7 +34,8 @@ func SSOFailedError(format string, args ...any) error {
 // UnverifiedEmailError refuses a person whose address would decide, and could be anybody's.
 func UnverifiedEmailError() error {
 	return SSORejectedError("Your identity provider has not marked your email address as verified. " +
-		"Verify it there, or ask an admin to trust the provider's addresses.")
+		"Verify it there, or ask an admin to trust the provider's addresses: " +
+		"--trust-email if it marks none, or --trust-unverified-email.")
 }
 
 // Preview returns what a sign-in would do if an admin saved the settings under which the account was read.

@@ -22,6 +22,8 @@ type Client struct {
 	Groups bool `json:"groups"`
 	// NoRefresh withholds refresh tokens, as Okta does until the admin allows that grant type.
 	NoRefresh bool `json:"no_refresh"`
+	// NoRefreshedIDToken leaves the ID token out of the response to a refresh.
+	NoRefreshedIDToken bool `json:"no_refreshed_id_token"`
 }
 
 // Account is a person at a [Fake].

@@ -23,7 +23,7 @@ type tokenResponse struct {
 	AccessToken  string `json:"access_token"`
 	ExpiresIn    int    `json:"expires_in"`
 	Scope        string `json:"scope"`
-	IDToken      string `json:"id_token"`
+	IDToken      string `json:"id_token,omitempty"`
 	RefreshToken string `json:"refresh_token,omitempty"`
 }
 
@@ -105,6 +105,10 @@ func (f *Fake) refresh(c Client, token string) (*tokenResponse, *oauthError) {
 	response, refusal := f.issue(g)
 	if refusal != nil {
 		return nil, refusal
+	}
+
+	if c.NoRefreshedIDToken {
+		response.IDToken = ""
 	}
 
 	switch renewal := f.dialect.renewal; {

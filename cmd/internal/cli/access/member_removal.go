@@ -44,7 +44,7 @@ The member's feedback stays, unless you run "granary user erase" instead.`,
 		return out.Show(res, err, func() {
 			out.Printf("removed %s\n", output.OneLine(args[0]))
 			if *revoke {
-				out.Notef("no API key that they created is valid any more")
+				out.Notef("no API key that they created is valid any more, unless it has the role scim")
 			}
 		})
 	})

@@ -22,8 +22,9 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check a running cluster or a configuration, and name the fixes (operator)",
 		Long: `Has every node test its database, bucket, Redis, Qdrant, models, LLM, OCR, transcription, issuers, certificates, clock,
-disk and ports, and checks versions, health and tenants' limits. With --config, it tests that file on
-this machine and needs no server. The exit code is 1 if there is an error; warnings do not count.`,
+disk and ports, and checks versions, health and tenants' limits and identity providers. With --config, it
+tests that file on this machine and needs no server.
+The exit code is 1 if there is an error; warnings do not count.`,
 		Example: `  granary doctor
   granary doctor --config /etc/granary/granary.yaml
   granary doctor --bundle support.zip`,

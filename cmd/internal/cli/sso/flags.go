@@ -47,6 +47,8 @@ func addFlags(cmd *cobra.Command, stdin io.Reader) *providerFlags {
 	)
 	f.set.StringSliceVar(&p.Domains, "domain", nil, "admit only people of this email domain; repeatable")
 	f.set.BoolVar(&p.TrustEmail, "trust-email", false, "treat addresses as verified unless the provider says otherwise")
+	f.set.BoolVar(&p.TrustUnverifiedEmail, "trust-unverified-email", false,
+		"treat addresses within --domain as verified even if the provider says otherwise")
 	f.set.StringVar(
 		&p.DefaultRole,
 		"default-role",
@@ -116,6 +118,7 @@ func (f *providerFlags) apply(stored *granaryv1.IdentityProvider) (*granaryv1.Id
 	cmdutil.Override(f.set, "preset", &p.Preset, f.passed.GetPreset())
 	cmdutil.Override(f.set, "domain", &p.Domains, f.passed.GetDomains())
 	cmdutil.Override(f.set, "trust-email", &p.TrustEmail, f.passed.GetTrustEmail())
+	cmdutil.Override(f.set, "trust-unverified-email", &p.TrustUnverifiedEmail, f.passed.GetTrustUnverifiedEmail())
 	cmdutil.Override(f.set, "default-role", &p.DefaultRole, f.passed.GetDefaultRole())
 
 	cmdutil.Override(f.set, "client-secret-file", &p.HasClientSecret, false)

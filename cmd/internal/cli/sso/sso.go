@@ -45,6 +45,7 @@ Name a nested claim by its path, such as /realm_access/roles.`,
 		Args: cobra.NoArgs,
 	}
 	flags := addFlags(cmd, a.Env.Stdin)
+	allowLockout := addLockoutFlag(cmd)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		state, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, &granaryv1.GetIdentityProviderRequest{})
@@ -56,43 +57,66 @@ Name a nested claim by its path, such as /realm_access/roles.`,
 			return err
 		}
 
-		req := &granaryv1.SetIdentityProviderRequest{IdentityProvider: provider, RequestId: cmdutil.RequestID()}
+		req := &granaryv1.SetIdentityProviderRequest{
+			IdentityProvider: provider,
+			AllowLockout:     *allowLockout,
+			RequestId:        cmdutil.RequestID(),
+		}
 		res, err := cmdutil.Call(ctx, s, s.Providers.SetIdentityProvider, req)
 		return out.Show(res, err, func() { printProvider(out, res.GetIdentityProvider(), state) })
 	})
 	return cmd
 }
 
+func addLockoutFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("allow-lockout", false, "make the change even if you could then not sign in as an admin")
+}
+
 func newGetCmd(a *cmdutil.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "get",
 		Short:   "Show the identity provider, and the values to register there",
 		Example: "  granary sso get",
 		Args:    cobra.NoArgs,
-		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, &granaryv1.GetIdentityProviderRequest{})
-			return out.Show(res, err, func() {
-				printProvider(out, res.GetIdentityProvider(), res)
-				if res.GetForbidden() {
-					out.Notef("the operator forbids tenants' own identity providers, so none is in use")
-				}
-			})
-		}),
 	}
+	check := cmd.Flags().Bool("check", false, "also contact the provider, and fail for a problem such as an expired secret")
+
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+		req := &granaryv1.GetIdentityProviderRequest{Check: *check}
+		res, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, req)
+		err = out.Show(res, err, func() {
+			printProvider(out, res.GetIdentityProvider(), res)
+			if res.GetForbidden() {
+				out.Notef("the operator forbids tenants' own identity providers, so none is in use")
+			}
+			for _, p := range res.GetProblems() {
+				out.Notef("%s", output.OneLine(p.GetMessage()+" "+p.GetFix()))
+			}
+		})
+
+		if count := len(res.GetProblems()); err == nil && count > 0 {
+			return &cmdutil.Failure{Message: output.Plural(count, "problem")}
+		}
+		return err
+	})
+	return cmd
 }
 
 func newDeleteCmd(a *cmdutil.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "delete",
 		Short:   "Remove the identity provider, which ends its tokens",
 		Example: "  granary sso delete",
 		Args:    cobra.NoArgs,
-		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			req := &granaryv1.DeleteIdentityProviderRequest{RequestId: cmdutil.RequestID()}
-			res, err := cmdutil.Call(ctx, s, s.Providers.DeleteIdentityProvider, req)
-			return out.Show(res, err, func() { s.PrintRemoval(out, "removed the identity provider\n") })
-		}),
 	}
+	allowLockout := addLockoutFlag(cmd)
+
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+		req := &granaryv1.DeleteIdentityProviderRequest{AllowLockout: *allowLockout, RequestId: cmdutil.RequestID()}
+		res, err := cmdutil.Call(ctx, s, s.Providers.DeleteIdentityProvider, req)
+		return out.Show(res, err, func() { s.PrintRemoval(out, "removed the identity provider\n") })
+	})
+	return cmd
 }
 
 // printProvider prints a provider, which may be nil, with the addresses in state.
@@ -114,7 +138,8 @@ func printProvider(o *output.Printer, p *granaryv1.IdentityProvider, state *gran
 		{"client id", p.GetClientId()},
 		{"client secret", yesOrNothing(p.GetHasClientSecret())},
 		{"domains", strings.Join(p.GetDomains(), ", ")},
-		{"trusts addresses", yesOrNothing(p.GetTrustEmail())},
+		{"trusts addresses", yesOrNothing(p.GetTrustEmail() || p.GetTrustUnverifiedEmail())},
+		{"also unverified", yesOrNothing(p.GetTrustUnverifiedEmail())},
 		{"default role", p.GetDefaultRole()},
 		{"scopes", strings.Join(p.GetScopes(), " ")},
 		{"parameters", formatPairs(p.GetParameters())},

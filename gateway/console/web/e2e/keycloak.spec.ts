@@ -138,5 +138,21 @@ isolatedTest(
     await admin.call("MemberService/DeleteMember", { name: "bob@example.com" });
     await signIn(page, url, "bob");
     await expect(page.getByRole("alert")).toContainText("You have no role here");
+
+    // The realm offers the scope groups, which this client lacks. Keycloak also has its own error for a wrong secret.
+    const initech = server.caller("initech");
+    const check = async () =>
+      JSON.stringify((await initech.call("IdentityProviderService/GetIdentityProvider", { check: true })).problems);
+    await keycloak.run(`${cliOf(initech)}
+      granary sso get --check
+      kcadm.sh create client-scopes -r acme -s name=groups -s protocol=openid-connect
+      kcadm.sh create clients -r acme -s id=initech -s clientId=initech -s secret=first \
+        -s 'redirectUris=["${url}/console/sign-in/tenants/initech"]'
+      echo first | granary sso set --preset oidc --issuer ${keycloak.url}/realms/acme --client-id initech --client-secret-file -
+      ${cliOf(globex)} granary sso get --check`);
+    expect(await check()).toContain("does not request");
+    expect(await check()).not.toContain("client secret");
+    await keycloak.run("kcadm.sh update clients/initech -r acme -s secret=second");
+    expect(await check()).toContain("client secret");
   },
 );

@@ -87,3 +87,46 @@ for (const [preset, tier] of Object.entries({ entra: "", google: " @long", okta:
     await expect(page.getByRole("article").last()).toContainText("March");
   });
 }
+
+test("M9: an admin is stopped before locking herself out, and learns of a rejected secret", async ({ page }) => {
+  const client = { id: "kb", secret: "s3cret", redirect_uris: [`${server.url}/console/sign-in/tenants/solo`] };
+  await idp.start("okta");
+  await idp.set("clients", client);
+  await idp.set("accounts", { id: "ada", email, unverified: true, claims: { roles: ["owners"] } });
+  await server.caller("solo").call("IdentityProviderService/SetIdentityProvider", {
+    identityProvider: {
+      preset: "okta",
+      issuer: idp.issuer,
+      clientId: client.id,
+      clientSecret: client.secret,
+      domains: ["example.com"],
+      trustUnverifiedEmail: true,
+      roles: { owners: "admin" },
+    },
+  });
+  await page.goto(`${server.url}/console/?tenant=solo`);
+  await signIn(page);
+
+  await page.goto(`${server.url}/console/access/keys`);
+  await button(page, "New key").click();
+  await page.getByRole("dialog").getByLabel("Name").fill("Okta");
+  await page.getByRole("dialog").getByLabel("Role").selectOption("scim");
+  await button(page, "Create key").click();
+  await expect(page.getByRole("row", { name: /Okta/ })).toContainText("scim");
+
+  await idp.set("clients", { ...client, secret: "rotated" });
+  await page.goto(`${server.url}/console/access/sso`);
+  await expect(page.getByRole("alert")).toContainText("rejects the client id or client secret");
+  await page.getByLabel("Client secret").fill("rotated");
+  await button(page, "Check and save").click();
+  await expect(page.getByRole("alert")).toHaveCount(0);
+
+  await page.getByLabel("Trust unverified addresses").uncheck();
+  await button(page, "Check and save").click();
+  await expect(page.getByRole("alert")).toContainText("could lock you out");
+  await button(page, "Save even if it locks me out").click();
+  await expect(async () => {
+    const { identityProvider } = await server.caller("solo").call("IdentityProviderService/GetIdentityProvider");
+    expect(identityProvider.trustUnverifiedEmail).toBeFalsy();
+  }).toPass();
+});

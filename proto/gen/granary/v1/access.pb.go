@@ -30,7 +30,8 @@ const (
 // tenant if both fields are empty.
 type AccessGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The role: viewer, editor or admin.
+	// The role: viewer, editor or admin. An API key can instead have scim as its only role, in the whole
+	// tenant, which allows provisioning and nothing else.
 	Role string `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
 	// Id of the workspace that the role applies to.
 	Workspace string `protobuf:"bytes,2,opt,name=workspace,proto3" json:"workspace,omitempty"`
@@ -2273,9 +2274,9 @@ var File_granary_v1_access_proto protoreflect.FileDescriptor
 const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/access.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x80\x02\n" +
-	"\vAccessGrant\x120\n" +
-	"\x04role\x18\x01 \x01(\tB\x1c\xbaH\x19r\x17R\x06viewerR\x06editorR\x05adminR\x04role\x12F\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x86\x02\n" +
+	"\vAccessGrant\x126\n" +
+	"\x04role\x18\x01 \x01(\tB\"\xbaH\x1fr\x1dR\x06viewerR\x06editorR\x05adminR\x04scimR\x04role\x12F\n" +
 	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12#\n" +
 	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\x0f\n" +
@@ -2449,9 +2450,10 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x16DeleteWorkspaceRequest\x12I\n" +
 	"\x04name\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18J2*^(workspaces/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xb3\f\n" +
-	"\rAccessService\x12P\n" +
-	"\x06WhoAmI\x12\x19.granary.v1.WhoAmIRequest\x1a\x1a.granary.v1.WhoAmIResponse\"\x0f\xda\xd4\x18\b\b\x01\x10\x03\x18\x01P\x01\x90\x02\x01\x12[\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xb5\f\n" +
+	"\rAccessService\x12R\n" +
+	"\x06WhoAmI\x12\x19.granary.v1.WhoAmIRequest\x1a\x1a.granary.v1.WhoAmIResponse\"\x11\xda\xd4\x18\n" +
+	"\b\x01\x10\x03\x18\x01P\x01X\x01\x90\x02\x01\x12[\n" +
 	"\fCreateApiKey\x12\x1f.granary.v1.CreateApiKeyRequest\x1a .granary.v1.CreateApiKeyResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
 	"\tGetApiKey\x12\x1c.granary.v1.GetApiKeyRequest\x1a\x1d.granary.v1.GetApiKeyResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12]\n" +
 	"\vListApiKeys\x12\x1e.granary.v1.ListApiKeysRequest\x1a\x1f.granary.v1.ListApiKeysResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12V\n" +

@@ -74,9 +74,12 @@ type IdentityProvider struct {
 	Domains []string `protobuf:"bytes,19,rep,name=domains,proto3" json:"domains,omitempty"`
 	// The role that a person gets as their first sign-in makes them a member. Without it, only members
 	// and people with a role from `roles` or a role binding can sign in. It needs a preset.
-	DefaultRole   string `protobuf:"bytes,20,opt,name=default_role,json=defaultRole,proto3" json:"default_role,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DefaultRole string `protobuf:"bytes,20,opt,name=default_role,json=defaultRole,proto3" json:"default_role,omitempty"`
+	// Treats an email address in one of `domains` as verified even if `email_verified` is false. Set it
+	// only if users cannot choose their own address at the provider.
+	TrustUnverifiedEmail bool `protobuf:"varint,21,opt,name=trust_unverified_email,json=trustUnverifiedEmail,proto3" json:"trust_unverified_email,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *IdentityProvider) Reset() {
@@ -249,6 +252,13 @@ func (x *IdentityProvider) GetDefaultRole() string {
 	return ""
 }
 
+func (x *IdentityProvider) GetTrustUnverifiedEmail() bool {
+	if x != nil {
+		return x.TrustUnverifiedEmail
+	}
+	return false
+}
+
 // The addresses that a sign-in needs at a provider.
 type IdentityProviderEndpoints struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -358,7 +368,9 @@ func (x *IdentityProviderEndpoints) GetDefaultScopes() []string {
 
 // The request of GetIdentityProvider.
 type GetIdentityProviderRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also contacts the provider, and fills in `problems`. That can take ten seconds.
+	Check         bool `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -393,6 +405,13 @@ func (*GetIdentityProviderRequest) Descriptor() ([]byte, []int) {
 	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{2}
 }
 
+func (x *GetIdentityProviderRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 // The response of GetIdentityProvider.
 type GetIdentityProviderResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -407,7 +426,9 @@ type GetIdentityProviderResponse struct {
 	// Whether the operator forbids tenants' own providers. If so, identity_provider is not used.
 	Forbidden bool `protobuf:"varint,5,opt,name=forbidden,proto3" json:"forbidden,omitempty"`
 	// The address that the provider needs for provisioning with SCIM.
-	ScimUrl       string `protobuf:"bytes,6,opt,name=scim_url,json=scimUrl,proto3" json:"scim_url,omitempty"`
+	ScimUrl string `protobuf:"bytes,6,opt,name=scim_url,json=scimUrl,proto3" json:"scim_url,omitempty"`
+	// What `check` has found, such as a client secret that the provider rejects.
+	Problems      []*IdentityProviderProblem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,20 +505,83 @@ func (x *GetIdentityProviderResponse) GetScimUrl() string {
 	return ""
 }
 
+func (x *GetIdentityProviderResponse) GetProblems() []*IdentityProviderProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+// Something that an admin should correct about the identity provider.
+type IdentityProviderProblem struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	// What to do about it.
+	Fix           string `protobuf:"bytes,2,opt,name=fix,proto3" json:"fix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IdentityProviderProblem) Reset() {
+	*x = IdentityProviderProblem{}
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IdentityProviderProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IdentityProviderProblem) ProtoMessage() {}
+
+func (x *IdentityProviderProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IdentityProviderProblem.ProtoReflect.Descriptor instead.
+func (*IdentityProviderProblem) Descriptor() ([]byte, []int) {
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *IdentityProviderProblem) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *IdentityProviderProblem) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
 // The request of SetIdentityProvider.
 type SetIdentityProviderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Replaces all settings.
 	IdentityProvider *IdentityProvider `protobuf:"bytes,1,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Saves the settings even if the caller could then no longer sign in as an admin.
+	AllowLockout  bool `protobuf:"varint,3,opt,name=allow_lockout,json=allowLockout,proto3" json:"allow_lockout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetIdentityProviderRequest) Reset() {
 	*x = SetIdentityProviderRequest{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[4]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +593,7 @@ func (x *SetIdentityProviderRequest) String() string {
 func (*SetIdentityProviderRequest) ProtoMessage() {}
 
 func (x *SetIdentityProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[4]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +606,7 @@ func (x *SetIdentityProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetIdentityProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetIdentityProviderRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetIdentityProviderRequest) GetIdentityProvider() *IdentityProvider {
@@ -539,6 +623,13 @@ func (x *SetIdentityProviderRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *SetIdentityProviderRequest) GetAllowLockout() bool {
+	if x != nil {
+		return x.AllowLockout
+	}
+	return false
+}
+
 // The response of SetIdentityProvider.
 type SetIdentityProviderResponse struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -549,7 +640,7 @@ type SetIdentityProviderResponse struct {
 
 func (x *SetIdentityProviderResponse) Reset() {
 	*x = SetIdentityProviderResponse{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[5]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +652,7 @@ func (x *SetIdentityProviderResponse) String() string {
 func (*SetIdentityProviderResponse) ProtoMessage() {}
 
 func (x *SetIdentityProviderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[5]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +665,7 @@ func (x *SetIdentityProviderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetIdentityProviderResponse.ProtoReflect.Descriptor instead.
 func (*SetIdentityProviderResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetIdentityProviderResponse) GetIdentityProvider() *IdentityProvider {
@@ -588,14 +679,16 @@ func (x *SetIdentityProviderResponse) GetIdentityProvider() *IdentityProvider {
 type DeleteIdentityProviderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Removes the provider even if the caller could then no longer sign in as an admin.
+	AllowLockout  bool `protobuf:"varint,2,opt,name=allow_lockout,json=allowLockout,proto3" json:"allow_lockout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteIdentityProviderRequest) Reset() {
 	*x = DeleteIdentityProviderRequest{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[6]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +700,7 @@ func (x *DeleteIdentityProviderRequest) String() string {
 func (*DeleteIdentityProviderRequest) ProtoMessage() {}
 
 func (x *DeleteIdentityProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[6]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +713,7 @@ func (x *DeleteIdentityProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityProviderRequest.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityProviderRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteIdentityProviderRequest) GetRequestId() string {
@@ -628,6 +721,13 @@ func (x *DeleteIdentityProviderRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *DeleteIdentityProviderRequest) GetAllowLockout() bool {
+	if x != nil {
+		return x.AllowLockout
+	}
+	return false
 }
 
 // The request of BeginTestSignIn.
@@ -641,7 +741,7 @@ type BeginTestSignInRequest struct {
 
 func (x *BeginTestSignInRequest) Reset() {
 	*x = BeginTestSignInRequest{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +753,7 @@ func (x *BeginTestSignInRequest) String() string {
 func (*BeginTestSignInRequest) ProtoMessage() {}
 
 func (x *BeginTestSignInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[7]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +766,7 @@ func (x *BeginTestSignInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginTestSignInRequest.ProtoReflect.Descriptor instead.
 func (*BeginTestSignInRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BeginTestSignInRequest) GetIdentityProvider() *IdentityProvider {
@@ -689,7 +789,7 @@ type BeginTestSignInResponse struct {
 
 func (x *BeginTestSignInResponse) Reset() {
 	*x = BeginTestSignInResponse{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +801,7 @@ func (x *BeginTestSignInResponse) String() string {
 func (*BeginTestSignInResponse) ProtoMessage() {}
 
 func (x *BeginTestSignInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[8]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +814,7 @@ func (x *BeginTestSignInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginTestSignInResponse.ProtoReflect.Descriptor instead.
 func (*BeginTestSignInResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BeginTestSignInResponse) GetAuthorizationUrl() string {
@@ -743,7 +843,7 @@ type FinishTestSignInRequest struct {
 
 func (x *FinishTestSignInRequest) Reset() {
 	*x = FinishTestSignInRequest{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +855,7 @@ func (x *FinishTestSignInRequest) String() string {
 func (*FinishTestSignInRequest) ProtoMessage() {}
 
 func (x *FinishTestSignInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[9]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +868,7 @@ func (x *FinishTestSignInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishTestSignInRequest.ProtoReflect.Descriptor instead.
 func (*FinishTestSignInRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FinishTestSignInRequest) GetAttempt() string {
@@ -808,7 +908,7 @@ type FinishTestSignInResponse struct {
 
 func (x *FinishTestSignInResponse) Reset() {
 	*x = FinishTestSignInResponse{}
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +920,7 @@ func (x *FinishTestSignInResponse) String() string {
 func (*FinishTestSignInResponse) ProtoMessage() {}
 
 func (x *FinishTestSignInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_identity_provider_proto_msgTypes[10]
+	mi := &file_granary_v1_identity_provider_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +933,7 @@ func (x *FinishTestSignInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishTestSignInResponse.ProtoReflect.Descriptor instead.
 func (*FinishTestSignInResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_identity_provider_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FinishTestSignInResponse) GetClaims() map[string]string {
@@ -890,7 +990,7 @@ var File_granary_v1_identity_provider_proto protoreflect.FileDescriptor
 const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\n" +
 	"\"granary/v1/identity_provider.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xa5\t\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xdb\t\n" +
 	"\x10IdentityProvider\x12\"\n" +
 	"\x06issuer\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\bR\x06issuer\x12.\n" +
@@ -920,7 +1020,8 @@ const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\vtrust_email\x18\x12 \x01(\bR\n" +
 	"trustEmail\x12(\n" +
 	"\adomains\x18\x13 \x03(\tB\x0e\xbaH\v\x92\x01\b\x10 \"\x04r\x02h\x01R\adomains\x12:\n" +
-	"\fdefault_role\x18\x14 \x01(\tB\x17\xbaH\x14r\x12R\x00R\x06viewerR\x06editorR\vdefaultRole\x1a=\n" +
+	"\fdefault_role\x18\x14 \x01(\tB\x17\xbaH\x14r\x12R\x00R\x06viewerR\x06editorR\vdefaultRole\x124\n" +
+	"\x16trust_unverified_email\x18\x15 \x01(\bR\x14trustUnverifiedEmail\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
@@ -939,24 +1040,31 @@ const file_granary_v1_identity_provider_proto_rawDesc = "" +
 	"\x13id_token_algorithms\x18\x05 \x03(\tR\x11idTokenAlgorithms\x12!\n" +
 	"\fsends_issuer\x18\x06 \x01(\bR\vsendsIssuer\x12\x1a\n" +
 	"\buserinfo\x18\a \x01(\tR\buserinfo\x12%\n" +
-	"\x0edefault_scopes\x18\b \x03(\tR\rdefaultScopes\"\x1c\n" +
-	"\x1aGetIdentityProviderRequest\"\x8d\x02\n" +
+	"\x0edefault_scopes\x18\b \x03(\tR\rdefaultScopes\"2\n" +
+	"\x1aGetIdentityProviderRequest\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\xce\x02\n" +
 	"\x1bGetIdentityProviderResponse\x12I\n" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\x12!\n" +
 	"\fredirect_uri\x18\x02 \x01(\tR\vredirectUri\x12'\n" +
 	"\x0ftenant_audience\x18\x03 \x01(\tR\x0etenantAudience\x12\x1e\n" +
 	"\vsign_in_url\x18\x04 \x01(\tR\tsignInUrl\x12\x1c\n" +
 	"\tforbidden\x18\x05 \x01(\bR\tforbidden\x12\x19\n" +
-	"\bscim_url\x18\x06 \x01(\tR\ascimUrl\"\x98\x01\n" +
+	"\bscim_url\x18\x06 \x01(\tR\ascimUrl\x12?\n" +
+	"\bproblems\x18\a \x03(\v2#.granary.v1.IdentityProviderProblemR\bproblems\"E\n" +
+	"\x17IdentityProviderProblem\x12\x18\n" +
+	"\amessage\x18\x01 \x01(\tR\amessage\x12\x10\n" +
+	"\x03fix\x18\x02 \x01(\tR\x03fix\"\xbd\x01\n" +
 	"\x1aSetIdentityProviderRequest\x12Q\n" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderB\x06\xbaH\x03\xc8\x01\x01R\x10identityProvider\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"h\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12#\n" +
+	"\rallow_lockout\x18\x03 \x01(\bR\fallowLockout\"h\n" +
 	"\x1bSetIdentityProviderResponse\x12I\n" +
-	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\"H\n" +
+	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\"m\n" +
 	"\x1dDeleteIdentityProviderRequest\x12'\n" +
 	"\n" +
-	"request_id\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"k\n" +
+	"request_id\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12#\n" +
+	"\rallow_lockout\x18\x02 \x01(\bR\fallowLockout\"k\n" +
 	"\x16BeginTestSignInRequest\x12Q\n" +
 	"\x11identity_provider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderB\x06\xbaH\x03\xc8\x01\x01R\x10identityProvider\"j\n" +
 	"\x17BeginTestSignInResponse\x120\n" +
@@ -997,52 +1105,54 @@ func file_granary_v1_identity_provider_proto_rawDescGZIP() []byte {
 	return file_granary_v1_identity_provider_proto_rawDescData
 }
 
-var file_granary_v1_identity_provider_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_granary_v1_identity_provider_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_granary_v1_identity_provider_proto_goTypes = []any{
 	(*IdentityProvider)(nil),              // 0: granary.v1.IdentityProvider
 	(*IdentityProviderEndpoints)(nil),     // 1: granary.v1.IdentityProviderEndpoints
 	(*GetIdentityProviderRequest)(nil),    // 2: granary.v1.GetIdentityProviderRequest
 	(*GetIdentityProviderResponse)(nil),   // 3: granary.v1.GetIdentityProviderResponse
-	(*SetIdentityProviderRequest)(nil),    // 4: granary.v1.SetIdentityProviderRequest
-	(*SetIdentityProviderResponse)(nil),   // 5: granary.v1.SetIdentityProviderResponse
-	(*DeleteIdentityProviderRequest)(nil), // 6: granary.v1.DeleteIdentityProviderRequest
-	(*BeginTestSignInRequest)(nil),        // 7: granary.v1.BeginTestSignInRequest
-	(*BeginTestSignInResponse)(nil),       // 8: granary.v1.BeginTestSignInResponse
-	(*FinishTestSignInRequest)(nil),       // 9: granary.v1.FinishTestSignInRequest
-	(*FinishTestSignInResponse)(nil),      // 10: granary.v1.FinishTestSignInResponse
-	nil,                                   // 11: granary.v1.IdentityProvider.ParametersEntry
-	nil,                                   // 12: granary.v1.IdentityProvider.RolesEntry
-	nil,                                   // 13: granary.v1.FinishTestSignInResponse.ClaimsEntry
-	(*timestamppb.Timestamp)(nil),         // 14: google.protobuf.Timestamp
-	(*AccessGrant)(nil),                   // 15: granary.v1.AccessGrant
-	(*emptypb.Empty)(nil),                 // 16: google.protobuf.Empty
+	(*IdentityProviderProblem)(nil),       // 4: granary.v1.IdentityProviderProblem
+	(*SetIdentityProviderRequest)(nil),    // 5: granary.v1.SetIdentityProviderRequest
+	(*SetIdentityProviderResponse)(nil),   // 6: granary.v1.SetIdentityProviderResponse
+	(*DeleteIdentityProviderRequest)(nil), // 7: granary.v1.DeleteIdentityProviderRequest
+	(*BeginTestSignInRequest)(nil),        // 8: granary.v1.BeginTestSignInRequest
+	(*BeginTestSignInResponse)(nil),       // 9: granary.v1.BeginTestSignInResponse
+	(*FinishTestSignInRequest)(nil),       // 10: granary.v1.FinishTestSignInRequest
+	(*FinishTestSignInResponse)(nil),      // 11: granary.v1.FinishTestSignInResponse
+	nil,                                   // 12: granary.v1.IdentityProvider.ParametersEntry
+	nil,                                   // 13: granary.v1.IdentityProvider.RolesEntry
+	nil,                                   // 14: granary.v1.FinishTestSignInResponse.ClaimsEntry
+	(*timestamppb.Timestamp)(nil),         // 15: google.protobuf.Timestamp
+	(*AccessGrant)(nil),                   // 16: granary.v1.AccessGrant
+	(*emptypb.Empty)(nil),                 // 17: google.protobuf.Empty
 }
 var file_granary_v1_identity_provider_proto_depIdxs = []int32{
-	11, // 0: granary.v1.IdentityProvider.parameters:type_name -> granary.v1.IdentityProvider.ParametersEntry
-	12, // 1: granary.v1.IdentityProvider.roles:type_name -> granary.v1.IdentityProvider.RolesEntry
+	12, // 0: granary.v1.IdentityProvider.parameters:type_name -> granary.v1.IdentityProvider.ParametersEntry
+	13, // 1: granary.v1.IdentityProvider.roles:type_name -> granary.v1.IdentityProvider.RolesEntry
 	1,  // 2: granary.v1.IdentityProvider.endpoints:type_name -> granary.v1.IdentityProviderEndpoints
-	14, // 3: granary.v1.IdentityProvider.update_time:type_name -> google.protobuf.Timestamp
+	15, // 3: granary.v1.IdentityProvider.update_time:type_name -> google.protobuf.Timestamp
 	0,  // 4: granary.v1.GetIdentityProviderResponse.identity_provider:type_name -> granary.v1.IdentityProvider
-	0,  // 5: granary.v1.SetIdentityProviderRequest.identity_provider:type_name -> granary.v1.IdentityProvider
-	0,  // 6: granary.v1.SetIdentityProviderResponse.identity_provider:type_name -> granary.v1.IdentityProvider
-	0,  // 7: granary.v1.BeginTestSignInRequest.identity_provider:type_name -> granary.v1.IdentityProvider
-	13, // 8: granary.v1.FinishTestSignInResponse.claims:type_name -> granary.v1.FinishTestSignInResponse.ClaimsEntry
-	15, // 9: granary.v1.FinishTestSignInResponse.grants:type_name -> granary.v1.AccessGrant
-	2,  // 10: granary.v1.IdentityProviderService.GetIdentityProvider:input_type -> granary.v1.GetIdentityProviderRequest
-	4,  // 11: granary.v1.IdentityProviderService.SetIdentityProvider:input_type -> granary.v1.SetIdentityProviderRequest
-	6,  // 12: granary.v1.IdentityProviderService.DeleteIdentityProvider:input_type -> granary.v1.DeleteIdentityProviderRequest
-	7,  // 13: granary.v1.IdentityProviderService.BeginTestSignIn:input_type -> granary.v1.BeginTestSignInRequest
-	9,  // 14: granary.v1.IdentityProviderService.FinishTestSignIn:input_type -> granary.v1.FinishTestSignInRequest
-	3,  // 15: granary.v1.IdentityProviderService.GetIdentityProvider:output_type -> granary.v1.GetIdentityProviderResponse
-	5,  // 16: granary.v1.IdentityProviderService.SetIdentityProvider:output_type -> granary.v1.SetIdentityProviderResponse
-	16, // 17: granary.v1.IdentityProviderService.DeleteIdentityProvider:output_type -> google.protobuf.Empty
-	8,  // 18: granary.v1.IdentityProviderService.BeginTestSignIn:output_type -> granary.v1.BeginTestSignInResponse
-	10, // 19: granary.v1.IdentityProviderService.FinishTestSignIn:output_type -> granary.v1.FinishTestSignInResponse
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	4,  // 5: granary.v1.GetIdentityProviderResponse.problems:type_name -> granary.v1.IdentityProviderProblem
+	0,  // 6: granary.v1.SetIdentityProviderRequest.identity_provider:type_name -> granary.v1.IdentityProvider
+	0,  // 7: granary.v1.SetIdentityProviderResponse.identity_provider:type_name -> granary.v1.IdentityProvider
+	0,  // 8: granary.v1.BeginTestSignInRequest.identity_provider:type_name -> granary.v1.IdentityProvider
+	14, // 9: granary.v1.FinishTestSignInResponse.claims:type_name -> granary.v1.FinishTestSignInResponse.ClaimsEntry
+	16, // 10: granary.v1.FinishTestSignInResponse.grants:type_name -> granary.v1.AccessGrant
+	2,  // 11: granary.v1.IdentityProviderService.GetIdentityProvider:input_type -> granary.v1.GetIdentityProviderRequest
+	5,  // 12: granary.v1.IdentityProviderService.SetIdentityProvider:input_type -> granary.v1.SetIdentityProviderRequest
+	7,  // 13: granary.v1.IdentityProviderService.DeleteIdentityProvider:input_type -> granary.v1.DeleteIdentityProviderRequest
+	8,  // 14: granary.v1.IdentityProviderService.BeginTestSignIn:input_type -> granary.v1.BeginTestSignInRequest
+	10, // 15: granary.v1.IdentityProviderService.FinishTestSignIn:input_type -> granary.v1.FinishTestSignInRequest
+	3,  // 16: granary.v1.IdentityProviderService.GetIdentityProvider:output_type -> granary.v1.GetIdentityProviderResponse
+	6,  // 17: granary.v1.IdentityProviderService.SetIdentityProvider:output_type -> granary.v1.SetIdentityProviderResponse
+	17, // 18: granary.v1.IdentityProviderService.DeleteIdentityProvider:output_type -> google.protobuf.Empty
+	9,  // 19: granary.v1.IdentityProviderService.BeginTestSignIn:output_type -> granary.v1.BeginTestSignInResponse
+	11, // 20: granary.v1.IdentityProviderService.FinishTestSignIn:output_type -> granary.v1.FinishTestSignInResponse
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_identity_provider_proto_init() }
@@ -1058,7 +1168,7 @@ func file_granary_v1_identity_provider_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_identity_provider_proto_rawDesc), len(file_granary_v1_identity_provider_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -154,7 +154,9 @@ type Permission struct {
 	// usage, and for methods that revoke access.
 	Uncounted bool `protobuf:"varint,3,opt,name=uncounted,proto3" json:"uncounted,omitempty"`
 	// Scoped tokens may call the method. They are denied every method without this option.
-	Scoped        bool `protobuf:"varint,10,opt,name=scoped,proto3" json:"scoped,omitempty"`
+	Scoped bool `protobuf:"varint,10,opt,name=scoped,proto3" json:"scoped,omitempty"`
+	// API keys with the role `scim` may call the method. They are denied every method without this option.
+	Scim          bool `protobuf:"varint,11,opt,name=scim,proto3" json:"scim,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +219,13 @@ func (x *Permission) GetScoped() bool {
 	return false
 }
 
+func (x *Permission) GetScim() bool {
+	if x != nil {
+		return x.Scim
+	}
+	return false
+}
+
 var file_granary_v1_permission_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -239,14 +248,15 @@ var File_granary_v1_permission_proto protoreflect.FileDescriptor
 const file_granary_v1_permission_proto_rawDesc = "" +
 	"\n" +
 	"\x1bgranary/v1/permission.proto\x12\n" +
-	"granary.v1\x1a google/protobuf/descriptor.proto\"\xa5\x01\n" +
+	"granary.v1\x1a google/protobuf/descriptor.proto\"\xb9\x01\n" +
 	"\n" +
 	"Permission\x12.\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1a.granary.v1.PermissionRoleR\x04role\x121\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\x1b.granary.v1.PermissionScopeR\x05scope\x12\x1c\n" +
 	"\tuncounted\x18\x03 \x01(\bR\tuncounted\x12\x16\n" +
 	"\x06scoped\x18\n" +
-	" \x01(\bR\x06scoped*\xa2\x01\n" +
+	" \x01(\bR\x06scoped\x12\x12\n" +
+	"\x04scim\x18\v \x01(\bR\x04scim*\xa2\x01\n" +
 	"\x0ePermissionRole\x12\x1f\n" +
 	"\x1bPERMISSION_ROLE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16PERMISSION_ROLE_VIEWER\x10\x01\x12\x1a\n" +

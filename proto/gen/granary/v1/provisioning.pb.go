@@ -539,13 +539,11 @@ const file_granary_v1_provisioning_proto_rawDesc = "" +
 	"\x19DeleteScimResourceRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x80\bR\x04name\x12\x19\n" +
-	"\bis_group\x18\x02 \x01(\bR\aisGroup2\xcf\x02\n" +
-	"\x13ProvisioningService\x12o\n" +
-	"\x11ListScimResources\x12$.granary.v1.ListScimResourcesRequest\x1a%.granary.v1.ListScimResourcesResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12f\n" +
-	"\x0fPutScimResource\x12\".granary.v1.PutScimResourceRequest\x1a#.granary.v1.PutScimResourceResponse\"\n" +
-	"\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x12_\n" +
-	"\x12DeleteScimResource\x12%.granary.v1.DeleteScimResourceRequest\x1a\x16.google.protobuf.Empty\"\n" +
-	"\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\bis_group\x18\x02 \x01(\bR\aisGroup2\xd5\x02\n" +
+	"\x13ProvisioningService\x12q\n" +
+	"\x11ListScimResources\x12$.granary.v1.ListScimResourcesRequest\x1a%.granary.v1.ListScimResourcesResponse\"\x0f\xda\xd4\x18\b\b\x03\x10\x02\x18\x01X\x01\x90\x02\x01\x12h\n" +
+	"\x0fPutScimResource\x12\".granary.v1.PutScimResourceRequest\x1a#.granary.v1.PutScimResourceResponse\"\f\xda\xd4\x18\b\b\x03\x10\x02\x18\x01X\x01\x12a\n" +
+	"\x12DeleteScimResource\x12%.granary.v1.DeleteScimResourceRequest\x1a\x16.google.protobuf.Empty\"\f\xda\xd4\x18\b\b\x03\x10\x02\x18\x01X\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_provisioning_proto_rawDescOnce sync.Once

@@ -163,21 +163,21 @@ class IdentityProviderService:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
-    async def get_identity_provider(self, request: v1.GetIdentityProviderRequest | None = None, *, timeout: float | None = None) -> v1.GetIdentityProviderResponse:
+    async def get_identity_provider(self, request: v1.GetIdentityProviderRequest, *, timeout: float | None = None) -> v1.GetIdentityProviderResponse:
         """Returns the tenant's identity provider, and the values to register there."""
-        return await self._connection.call("granary.v1.IdentityProviderService/GetIdentityProvider", request or v1.GetIdentityProviderRequest(), v1.GetIdentityProviderResponse, timeout)
+        return await self._connection.call("granary.v1.IdentityProviderService/GetIdentityProvider", request, v1.GetIdentityProviderResponse, timeout)
 
     async def set_identity_provider(self, request: v1.SetIdentityProviderRequest, *, timeout: float | None = None) -> v1.SetIdentityProviderResponse:
         """Sets or replaces the identity provider, after reading its discovery document and signing keys.
         Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
         (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-        IDENTITY_PROVIDER_FORBIDDEN).
+        IDENTITY_PROVIDER_FORBIDDEN, SSO_LOCKOUT).
         """
         return await self._connection.call("granary.v1.IdentityProviderService/SetIdentityProvider", request, v1.SetIdentityProviderResponse, timeout)
 
     async def delete_identity_provider(self, request: v1.DeleteIdentityProviderRequest, *, timeout: float | None = None) -> None:
         """Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
-        Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+        Errors: FAILED_PRECONDITION (SSO_REQUIRED while the tenant requires single sign-on, SSO_LOCKOUT).
         """
         await self._connection.call("granary.v1.IdentityProviderService/DeleteIdentityProvider", request, Message, timeout)
 
@@ -1099,7 +1099,8 @@ class SessionService:
 
 class ProvisioningService:
     """The users and groups that an identity provider maintains in the caller's tenant. Providers do not call
-    this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it.
+    this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it. Besides admins, API keys with the
+    role `scim` may call it.
     """
 
     def __init__(self, connection: Connection) -> None:

@@ -3,7 +3,7 @@
 
 from .app import ConnectedApp, DescribeAuthorizationRequest, DescribeAuthorizationResponse, DecideAuthorizationRequest, DecideAuthorizationResponse, ListConnectedAppsRequest, ListConnectedAppsResponse, DisconnectAppRequest, AppCredentials, IssueAppTokensRequest, IssueAppTokensResponse, RevokeAppTokenRequest
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, PublicKey, PublicKeyLimits, CreatePublicKeyRequest, CreatePublicKeyResponse, UpdatePublicKeyRequest, UpdatePublicKeyResponse, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
-from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
+from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, IdentityProviderProblem, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
 from .config import SearchMode, Fusion, ConfigLayer, VisionPages, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
 from .replica import ReplicaState, Replica, ReplicaSet
 from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse, Folder, FolderRule, ListFoldersRequest, ListFoldersResponse, SetFolderAccessRequest, SetFolderAccessResponse
@@ -97,6 +97,7 @@ __all__ = [
     "IdentityProviderEndpoints",
     "GetIdentityProviderRequest",
     "GetIdentityProviderResponse",
+    "IdentityProviderProblem",
     "SetIdentityProviderRequest",
     "SetIdentityProviderResponse",
     "DeleteIdentityProviderRequest",

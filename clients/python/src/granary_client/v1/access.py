@@ -12,7 +12,8 @@ class AccessGrant(Message):
     tenant if both fields are empty.
     """
 
-    # The role: viewer, editor or admin.
+    # The role: viewer, editor or admin. An API key can instead have scim as its only role, in the whole
+    # tenant, which allows provisioning and nothing else.
     role: str = ""
     # Id of the workspace that the role applies to.
     workspace: str = ""

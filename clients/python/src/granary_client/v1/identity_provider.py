@@ -60,6 +60,9 @@ class IdentityProvider(Message):
     # The role that a person gets as their first sign-in makes them a member. Without it, only members
     # and people with a role from `roles` or a role binding can sign in. It needs a preset.
     default_role: str = ""
+    # Treats an email address in one of `domains` as verified even if `email_verified` is false. Set it
+    # only if users cannot choose their own address at the provider.
+    trust_unverified_email: bool = False
 
 
 class IdentityProviderEndpoints(Message):
@@ -84,6 +87,9 @@ class IdentityProviderEndpoints(Message):
 class GetIdentityProviderRequest(Message):
     """The request of GetIdentityProvider."""
 
+    # Also contacts the provider, and fills in `problems`. That can take ten seconds.
+    check: bool = False
+
 
 class GetIdentityProviderResponse(Message):
     """The response of GetIdentityProvider."""
@@ -100,6 +106,16 @@ class GetIdentityProviderResponse(Message):
     forbidden: bool = False
     # The address that the provider needs for provisioning with SCIM.
     scim_url: str = ""
+    # What `check` has found, such as a client secret that the provider rejects.
+    problems: list[IdentityProviderProblem] = []
+
+
+class IdentityProviderProblem(Message):
+    """Something that an admin should correct about the identity provider."""
+
+    message: str = ""
+    # What to do about it.
+    fix: str = ""
 
 
 class SetIdentityProviderRequest(Message):
@@ -109,6 +125,8 @@ class SetIdentityProviderRequest(Message):
     identity_provider: IdentityProvider | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Saves the settings even if the caller could then no longer sign in as an admin.
+    allow_lockout: bool = False
 
 
 class SetIdentityProviderResponse(Message):
@@ -122,6 +140,8 @@ class DeleteIdentityProviderRequest(Message):
 
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Removes the provider even if the caller could then no longer sign in as an admin.
+    allow_lockout: bool = False
 
 
 class BeginTestSignInRequest(Message):

@@ -158,8 +158,10 @@ type Confirmation struct {
 	// Unset if a refresh returned no ID token.
 	Identity *Identity `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// For how long it holds.
-	Lifetime      *durationpb.Duration `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
-	RefreshToken  string               `protobuf:"bytes,3,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
+	Lifetime     *durationpb.Duration `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	RefreshToken string               `protobuf:"bytes,3,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
+	// Instead of identity, if the provider has that endpoint.
+	Userinfo      *Userinfo `protobuf:"bytes,4,opt,name=userinfo,proto3" json:"userinfo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +217,90 @@ func (x *Confirmation) GetRefreshToken() string {
 	return ""
 }
 
+func (x *Confirmation) GetUserinfo() *Userinfo {
+	if x != nil {
+		return x.Userinfo
+	}
+	return nil
+}
+
+// What a provider has stated without an ID token. A claim that it has left out is unknown, and not empty.
+type Userinfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	StatesGroups  bool                   `protobuf:"varint,2,opt,name=states_groups,json=statesGroups,proto3" json:"states_groups,omitempty"`
+	Groups        []string               `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	StatesRoles   bool                   `protobuf:"varint,4,opt,name=states_roles,json=statesRoles,proto3" json:"states_roles,omitempty"`
+	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Userinfo) Reset() {
+	*x = Userinfo{}
+	mi := &file_granary_node_v1_identities_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Userinfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Userinfo) ProtoMessage() {}
+
+func (x *Userinfo) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_identities_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Userinfo.ProtoReflect.Descriptor instead.
+func (*Userinfo) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Userinfo) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Userinfo) GetStatesGroups() bool {
+	if x != nil {
+		return x.StatesGroups
+	}
+	return false
+}
+
+func (x *Userinfo) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Userinfo) GetStatesRoles() bool {
+	if x != nil {
+		return x.StatesRoles
+	}
+	return false
+}
+
+func (x *Userinfo) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
 // Starts a session for the person whom the provider has confirmed.
 type StartSsoSession struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -232,7 +318,7 @@ type StartSsoSession struct {
 
 func (x *StartSsoSession) Reset() {
 	*x = StartSsoSession{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[2]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +330,7 @@ func (x *StartSsoSession) String() string {
 func (*StartSsoSession) ProtoMessage() {}
 
 func (x *StartSsoSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[2]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +343,7 @@ func (x *StartSsoSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSsoSession.ProtoReflect.Descriptor instead.
 func (*StartSsoSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{2}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StartSsoSession) GetConfirmation() *Confirmation {
@@ -313,7 +399,7 @@ type PreviewSignIn struct {
 
 func (x *PreviewSignIn) Reset() {
 	*x = PreviewSignIn{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[3]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +411,7 @@ func (x *PreviewSignIn) String() string {
 func (*PreviewSignIn) ProtoMessage() {}
 
 func (x *PreviewSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[3]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +424,7 @@ func (x *PreviewSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSignIn.ProtoReflect.Descriptor instead.
 func (*PreviewSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{3}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PreviewSignIn) GetIdentity() *Identity {
@@ -357,15 +443,17 @@ func (x *PreviewSignIn) GetDefaultRole() string {
 
 // Asks for the turn to use a member's refresh token. Providers may accept each only once.
 type BeginRecheck struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	MemberId      string                 `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId string                 `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The turn is for trying other settings, so no recheck has to be due.
+	Trial         bool `protobuf:"varint,2,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BeginRecheck) Reset() {
 	*x = BeginRecheck{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[4]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +465,7 @@ func (x *BeginRecheck) String() string {
 func (*BeginRecheck) ProtoMessage() {}
 
 func (x *BeginRecheck) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[4]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +478,7 @@ func (x *BeginRecheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRecheck.ProtoReflect.Descriptor instead.
 func (*BeginRecheck) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{4}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BeginRecheck) GetMemberId() string {
@@ -398,6 +486,13 @@ func (x *BeginRecheck) GetMemberId() string {
 		return x.MemberId
 	}
 	return ""
+}
+
+func (x *BeginRecheck) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
 }
 
 // The reply to BeginRecheck. It is empty if no recheck is due, or if another gateway has the turn.
@@ -412,7 +507,7 @@ type RecheckTurn struct {
 
 func (x *RecheckTurn) Reset() {
 	*x = RecheckTurn{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[5]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +519,7 @@ func (x *RecheckTurn) String() string {
 func (*RecheckTurn) ProtoMessage() {}
 
 func (x *RecheckTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[5]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +532,7 @@ func (x *RecheckTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecheckTurn.ProtoReflect.Descriptor instead.
 func (*RecheckTurn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{5}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RecheckTurn) GetProvider() *v1.IdentityProvider {
@@ -461,15 +556,17 @@ type FinishRecheck struct {
 	// The token that was used.
 	RefreshToken string `protobuf:"bytes,2,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
 	// Its refresh_token is also set if a later step failed.
-	Confirmation  *Confirmation `protobuf:"bytes,3,opt,name=confirmation,proto3" json:"confirmation,omitempty"`
-	Rejected      bool          `protobuf:"varint,4,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	Confirmation *Confirmation `protobuf:"bytes,3,opt,name=confirmation,proto3" json:"confirmation,omitempty"`
+	Rejected     bool          `protobuf:"varint,4,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// As in BeginRecheck. The confirmation has only a refresh token.
+	Trial         bool `protobuf:"varint,5,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FinishRecheck) Reset() {
 	*x = FinishRecheck{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[6]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +578,7 @@ func (x *FinishRecheck) String() string {
 func (*FinishRecheck) ProtoMessage() {}
 
 func (x *FinishRecheck) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[6]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +591,7 @@ func (x *FinishRecheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRecheck.ProtoReflect.Descriptor instead.
 func (*FinishRecheck) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{6}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FinishRecheck) GetMemberId() string {
@@ -521,6 +618,13 @@ func (x *FinishRecheck) GetConfirmation() *Confirmation {
 func (x *FinishRecheck) GetRejected() bool {
 	if x != nil {
 		return x.Rejected
+	}
+	return false
+}
+
+func (x *FinishRecheck) GetTrial() bool {
+	if x != nil {
+		return x.Trial
 	}
 	return false
 }
@@ -556,7 +660,7 @@ type PersonAccess struct {
 
 func (x *PersonAccess) Reset() {
 	*x = PersonAccess{}
-	mi := &file_granary_node_v1_identities_proto_msgTypes[7]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +672,7 @@ func (x *PersonAccess) String() string {
 func (*PersonAccess) ProtoMessage() {}
 
 func (x *PersonAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_identities_proto_msgTypes[7]
+	mi := &file_granary_node_v1_identities_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +685,7 @@ func (x *PersonAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersonAccess.ProtoReflect.Descriptor instead.
 func (*PersonAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{7}
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PersonAccess) GetMemberId() string {
@@ -686,11 +790,18 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\tworkspace\x18\n" +
 	" \x01(\tR\tworkspace\x129\n" +
 	"\n" +
-	"issue_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tissueTime\"\xa6\x01\n" +
+	"issue_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tissueTime\"\xdd\x01\n" +
 	"\fConfirmation\x125\n" +
 	"\bidentity\x18\x01 \x01(\v2\x19.granary.node.v1.IdentityR\bidentity\x125\n" +
 	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12(\n" +
-	"\rrefresh_token\x18\x03 \x01(\tB\x03\x80\x01\x01R\frefreshToken\"\xa5\x02\n" +
+	"\rrefresh_token\x18\x03 \x01(\tB\x03\x80\x01\x01R\frefreshToken\x125\n" +
+	"\buserinfo\x18\x04 \x01(\v2\x19.granary.node.v1.UserinfoR\buserinfo\"\x9a\x01\n" +
+	"\bUserinfo\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12#\n" +
+	"\rstates_groups\x18\x02 \x01(\bR\fstatesGroups\x12\x16\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\x12!\n" +
+	"\fstates_roles\x18\x04 \x01(\bR\vstatesRoles\x12\x14\n" +
+	"\x05roles\x18\x05 \x03(\tR\x05roles\"\xa5\x02\n" +
 	"\x0fStartSsoSession\x12A\n" +
 	"\fconfirmation\x18\x01 \x01(\v2\x1d.granary.node.v1.ConfirmationR\fconfirmation\x12\"\n" +
 	"\rnew_member_id\x18\x02 \x01(\tR\vnewMemberId\x12\x18\n" +
@@ -701,17 +812,19 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\x06client\x18\x06 \x01(\tR\x06client\"i\n" +
 	"\rPreviewSignIn\x125\n" +
 	"\bidentity\x18\x01 \x01(\v2\x19.granary.node.v1.IdentityR\bidentity\x12!\n" +
-	"\fdefault_role\x18\x02 \x01(\tR\vdefaultRole\"+\n" +
+	"\fdefault_role\x18\x02 \x01(\tR\vdefaultRole\"A\n" +
 	"\fBeginRecheck\x12\x1b\n" +
-	"\tmember_id\x18\x01 \x01(\tR\bmemberId\"q\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
+	"\x05trial\x18\x02 \x01(\bR\x05trial\"q\n" +
 	"\vRecheckTurn\x128\n" +
 	"\bprovider\x18\x01 \x01(\v2\x1c.granary.v1.IdentityProviderR\bprovider\x12(\n" +
-	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\"\xb5\x01\n" +
+	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\"\xcb\x01\n" +
 	"\rFinishRecheck\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12(\n" +
 	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\x12A\n" +
 	"\fconfirmation\x18\x03 \x01(\v2\x1d.granary.node.v1.ConfirmationR\fconfirmation\x12\x1a\n" +
-	"\brejected\x18\x04 \x01(\bR\brejected\"\x8d\x03\n" +
+	"\brejected\x18\x04 \x01(\bR\brejected\x12\x14\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\x8d\x03\n" +
 	"\fPersonAccess\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12 \n" +
@@ -739,35 +852,37 @@ func file_granary_node_v1_identities_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_identities_proto_rawDescData
 }
 
-var file_granary_node_v1_identities_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_granary_node_v1_identities_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_granary_node_v1_identities_proto_goTypes = []any{
 	(*Identity)(nil),              // 0: granary.node.v1.Identity
 	(*Confirmation)(nil),          // 1: granary.node.v1.Confirmation
-	(*StartSsoSession)(nil),       // 2: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),         // 3: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),          // 4: granary.node.v1.BeginRecheck
-	(*RecheckTurn)(nil),           // 5: granary.node.v1.RecheckTurn
-	(*FinishRecheck)(nil),         // 6: granary.node.v1.FinishRecheck
-	(*PersonAccess)(nil),          // 7: granary.node.v1.PersonAccess
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 9: google.protobuf.Duration
-	(*v1.IdentityProvider)(nil),   // 10: granary.v1.IdentityProvider
+	(*Userinfo)(nil),              // 2: granary.node.v1.Userinfo
+	(*StartSsoSession)(nil),       // 3: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),         // 4: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),          // 5: granary.node.v1.BeginRecheck
+	(*RecheckTurn)(nil),           // 6: granary.node.v1.RecheckTurn
+	(*FinishRecheck)(nil),         // 7: granary.node.v1.FinishRecheck
+	(*PersonAccess)(nil),          // 8: granary.node.v1.PersonAccess
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 10: google.protobuf.Duration
+	(*v1.IdentityProvider)(nil),   // 11: granary.v1.IdentityProvider
 }
 var file_granary_node_v1_identities_proto_depIdxs = []int32{
-	8,  // 0: granary.node.v1.Identity.issue_time:type_name -> google.protobuf.Timestamp
+	9,  // 0: granary.node.v1.Identity.issue_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: granary.node.v1.Confirmation.identity:type_name -> granary.node.v1.Identity
-	9,  // 2: granary.node.v1.Confirmation.lifetime:type_name -> google.protobuf.Duration
-	1,  // 3: granary.node.v1.StartSsoSession.confirmation:type_name -> granary.node.v1.Confirmation
-	8,  // 4: granary.node.v1.StartSsoSession.expire_time:type_name -> google.protobuf.Timestamp
-	9,  // 5: granary.node.v1.StartSsoSession.idle_timeout:type_name -> google.protobuf.Duration
-	0,  // 6: granary.node.v1.PreviewSignIn.identity:type_name -> granary.node.v1.Identity
-	10, // 7: granary.node.v1.RecheckTurn.provider:type_name -> granary.v1.IdentityProvider
-	1,  // 8: granary.node.v1.FinishRecheck.confirmation:type_name -> granary.node.v1.Confirmation
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 2: granary.node.v1.Confirmation.lifetime:type_name -> google.protobuf.Duration
+	2,  // 3: granary.node.v1.Confirmation.userinfo:type_name -> granary.node.v1.Userinfo
+	1,  // 4: granary.node.v1.StartSsoSession.confirmation:type_name -> granary.node.v1.Confirmation
+	9,  // 5: granary.node.v1.StartSsoSession.expire_time:type_name -> google.protobuf.Timestamp
+	10, // 6: granary.node.v1.StartSsoSession.idle_timeout:type_name -> google.protobuf.Duration
+	0,  // 7: granary.node.v1.PreviewSignIn.identity:type_name -> granary.node.v1.Identity
+	11, // 8: granary.node.v1.RecheckTurn.provider:type_name -> granary.v1.IdentityProvider
+	1,  // 9: granary.node.v1.FinishRecheck.confirmation:type_name -> granary.node.v1.Confirmation
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_identities_proto_init() }
@@ -781,7 +896,7 @@ func file_granary_node_v1_identities_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_identities_proto_rawDesc), len(file_granary_node_v1_identities_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

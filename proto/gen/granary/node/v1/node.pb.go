@@ -7009,7 +7009,10 @@ type GetAccess struct {
 	// With a subject: the member who created a scoped token. It replaces email.
 	MemberId string `protobuf:"bytes,1401,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// With principals: further ones that count only in deny lists.
-	DeniedAs      []string `protobuf:"bytes,1402,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
+	DeniedAs []string `protobuf:"bytes,1402,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
+	// With identity_provider: what the caller would be left with after changing it is wanted too. identity is then
+	// what the provider would state about them, or unset for nothing.
+	Author        bool `protobuf:"varint,1500,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7114,6 +7117,13 @@ func (x *GetAccess) GetDeniedAs() []string {
 	return nil
 }
 
+func (x *GetAccess) GetAuthor() bool {
+	if x != nil {
+		return x.Author
+	}
+	return false
+}
+
 type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State v1.TenantState         `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.TenantState" json:"state,omitempty"`
@@ -7140,6 +7150,7 @@ type Access struct {
 	// The session's use should be recorded with RenewSession.
 	RenewSession  bool          `protobuf:"varint,92,opt,name=renew_session,json=renewSession,proto3" json:"renew_session,omitempty"`
 	Person        *PersonAccess `protobuf:"bytes,1400,opt,name=person,proto3" json:"person,omitempty"`
+	Author        *Author       `protobuf:"bytes,1500,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7265,6 +7276,77 @@ func (x *Access) GetPerson() *PersonAccess {
 	return nil
 }
 
+func (x *Access) GetAuthor() *Author {
+	if x != nil {
+		return x.Author
+	}
+	return nil
+}
+
+// The caller who is about to change the identity provider.
+type Author struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// They would be an admin of the whole tenant.
+	IsAdmin bool `protobuf:"varint,1,opt,name=is_admin,json=isAdmin,proto3" json:"is_admin,omitempty"`
+	// They have a password that the tenant lets them use.
+	HasPassword bool `protobuf:"varint,2,opt,name=has_password,json=hasPassword,proto3" json:"has_password,omitempty"`
+	// What the provider last stated about them. Unset if they have no account there.
+	Identity      *Identity `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Author) Reset() {
+	*x = Author{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Author) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Author) ProtoMessage() {}
+
+func (x *Author) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Author.ProtoReflect.Descriptor instead.
+func (*Author) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *Author) GetIsAdmin() bool {
+	if x != nil {
+		return x.IsAdmin
+	}
+	return false
+}
+
+func (x *Author) GetHasPassword() bool {
+	if x != nil {
+		return x.HasPassword
+	}
+	return false
+}
+
+func (x *Author) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
 // An invitation or reset link whose token the gateway generated.
 type NewInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7276,7 +7358,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7288,7 +7370,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7301,7 +7383,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -7330,7 +7412,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7342,7 +7424,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7355,7 +7437,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -7389,7 +7471,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7401,7 +7483,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7414,7 +7496,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -7442,7 +7524,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7454,7 +7536,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7467,7 +7549,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -7497,7 +7579,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7591,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7604,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -7558,7 +7640,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7570,7 +7652,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7583,7 +7665,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SignInCandidate) GetSubject() string {
@@ -7653,7 +7735,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7665,7 +7747,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7678,7 +7760,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -7766,7 +7848,7 @@ type CodeProof struct {
 
 func (x *CodeProof) Reset() {
 	*x = CodeProof{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +7860,7 @@ func (x *CodeProof) String() string {
 func (*CodeProof) ProtoMessage() {}
 
 func (x *CodeProof) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +7873,7 @@ func (x *CodeProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeProof.ProtoReflect.Descriptor instead.
 func (*CodeProof) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CodeProof) GetSecondFactor() string {
@@ -7829,7 +7911,7 @@ type SecondFactorChange struct {
 
 func (x *SecondFactorChange) Reset() {
 	*x = SecondFactorChange{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7841,7 +7923,7 @@ func (x *SecondFactorChange) String() string {
 func (*SecondFactorChange) ProtoMessage() {}
 
 func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7854,7 +7936,7 @@ func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondFactorChange.ProtoReflect.Descriptor instead.
 func (*SecondFactorChange) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SecondFactorChange) GetId() string {
@@ -7888,7 +7970,7 @@ type RefundSignIn struct {
 
 func (x *RefundSignIn) Reset() {
 	*x = RefundSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7900,7 +7982,7 @@ func (x *RefundSignIn) String() string {
 func (*RefundSignIn) ProtoMessage() {}
 
 func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7913,7 +7995,7 @@ func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundSignIn.ProtoReflect.Descriptor instead.
 func (*RefundSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RefundSignIn) GetEmail() string {
@@ -7935,7 +8017,7 @@ type GetAccount struct {
 
 func (x *GetAccount) Reset() {
 	*x = GetAccount{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7947,7 +8029,7 @@ func (x *GetAccount) String() string {
 func (*GetAccount) ProtoMessage() {}
 
 func (x *GetAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7960,7 +8042,7 @@ func (x *GetAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccount.ProtoReflect.Descriptor instead.
 func (*GetAccount) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetAccount) GetEmail() string {
@@ -7990,7 +8072,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8002,7 +8084,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8015,7 +8097,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RevokeSessions) GetRequest() *v1.RevokeSessionsRequest {
@@ -8049,7 +8131,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8061,7 +8143,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8074,7 +8156,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -8093,7 +8175,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8105,7 +8187,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8118,7 +8200,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EndSession) GetSession() string {
@@ -8141,7 +8223,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8153,7 +8235,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8166,7 +8248,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -8203,7 +8285,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8215,7 +8297,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8228,7 +8310,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -8292,7 +8374,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8304,7 +8386,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8317,7 +8399,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -8355,7 +8437,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8367,7 +8449,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8380,7 +8462,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -8421,7 +8503,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8433,7 +8515,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8446,7 +8528,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -8475,7 +8557,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8487,7 +8569,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8500,7 +8582,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -8534,7 +8616,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8546,7 +8628,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8559,7 +8641,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -8580,7 +8662,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8592,7 +8674,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8605,7 +8687,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -8640,7 +8722,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8734,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8747,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -8690,7 +8772,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8784,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8797,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -8772,7 +8854,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8784,7 +8866,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8797,7 +8879,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -8852,7 +8934,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8864,7 +8946,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8877,7 +8959,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -8980,7 +9062,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8992,7 +9074,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9005,7 +9087,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -9185,7 +9267,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9197,7 +9279,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9210,7 +9292,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -10779,7 +10861,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +10873,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +10886,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -10842,7 +10924,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10854,7 +10936,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10867,7 +10949,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -10922,7 +11004,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10934,7 +11016,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10947,7 +11029,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -11013,7 +11095,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11025,7 +11107,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11038,7 +11120,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -11075,7 +11157,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11087,7 +11169,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11100,7 +11182,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -11133,7 +11215,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11145,7 +11227,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11158,7 +11240,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -11192,7 +11274,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11204,7 +11286,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11217,7 +11299,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -11236,7 +11318,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11330,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11343,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -11285,7 +11367,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11297,7 +11379,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11310,7 +11392,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -11337,7 +11419,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11349,7 +11431,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11362,7 +11444,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -11383,7 +11465,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11395,7 +11477,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11408,7 +11490,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -11435,7 +11517,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11529,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11542,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -11487,7 +11569,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11499,7 +11581,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11512,7 +11594,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -11535,7 +11617,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11547,7 +11629,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11560,7 +11642,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -11605,7 +11687,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11699,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11712,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -11674,7 +11756,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11686,7 +11768,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11699,7 +11781,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -11734,7 +11816,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11746,7 +11828,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11759,7 +11841,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -11812,7 +11894,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11824,7 +11906,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11837,7 +11919,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -11937,7 +12019,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11949,7 +12031,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11962,7 +12044,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *TenantReply) GetLeftGroups() []string {
@@ -12686,7 +12768,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12698,7 +12780,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12711,7 +12793,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -12734,7 +12816,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12746,7 +12828,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12759,7 +12841,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -12785,7 +12867,7 @@ type RecordStorage struct {
 
 func (x *RecordStorage) Reset() {
 	*x = RecordStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +12879,7 @@ func (x *RecordStorage) String() string {
 func (*RecordStorage) ProtoMessage() {}
 
 func (x *RecordStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +12892,7 @@ func (x *RecordStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStorage.ProtoReflect.Descriptor instead.
 func (*RecordStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 // Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
@@ -12823,7 +12905,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12835,7 +12917,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12848,7 +12930,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -12870,7 +12952,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12882,7 +12964,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12895,7 +12977,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -12935,7 +13017,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12947,7 +13029,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12960,7 +13042,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -13034,7 +13116,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13046,7 +13128,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13059,7 +13141,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -13113,7 +13195,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13125,7 +13207,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13138,7 +13220,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -13210,7 +13292,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13222,7 +13304,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13235,7 +13317,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -13288,7 +13370,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13300,7 +13382,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13313,7 +13395,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -13397,7 +13479,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13409,7 +13491,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13422,7 +13504,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -13495,7 +13577,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13507,7 +13589,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13520,7 +13602,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -14072,7 +14154,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xc1\x02\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xda\x02\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
@@ -14088,7 +14170,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tmember_id\x18\xf9\n" +
 	" \x01(\tR\bmemberId\x12\x1c\n" +
 	"\tdenied_as\x18\xfa\n" +
-	" \x03(\tR\bdeniedAs\"\xfa\x04\n" +
+	" \x03(\tR\bdeniedAs\x12\x17\n" +
+	"\x06author\x18\xdc\v \x01(\bR\x06author\"\xac\x05\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -14104,7 +14187,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x13session_expire_time\x18[ \x01(\v2\x1a.google.protobuf.TimestampR\x11sessionExpireTime\x12#\n" +
 	"\rrenew_session\x18\\ \x01(\bR\frenewSession\x126\n" +
 	"\x06person\x18\xf8\n" +
-	" \x01(\v2\x1d.granary.node.v1.PersonAccessR\x06person\"T\n" +
+	" \x01(\v2\x1d.granary.node.v1.PersonAccessR\x06person\x120\n" +
+	"\x06author\x18\xdc\v \x01(\v2\x17.granary.node.v1.AuthorR\x06author\"}\n" +
+	"\x06Author\x12\x19\n" +
+	"\bis_admin\x18\x01 \x01(\bR\aisAdmin\x12!\n" +
+	"\fhas_password\x18\x02 \x01(\bR\vhasPassword\x125\n" +
+	"\bidentity\x18\x03 \x01(\v2\x19.granary.node.v1.IdentityR\bidentity\"T\n" +
 	"\rNewInvitation\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x99\x01\n" +
@@ -14638,7 +14726,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 130)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -14701,786 +14789,789 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*WebhookRecord)(nil),                       // 58: granary.node.v1.WebhookRecord
 	(*GetAccess)(nil),                           // 59: granary.node.v1.GetAccess
 	(*Access)(nil),                              // 60: granary.node.v1.Access
-	(*NewInvitation)(nil),                       // 61: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 62: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 63: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 64: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 65: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 66: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 67: granary.node.v1.StartSession
-	(*CodeProof)(nil),                           // 68: granary.node.v1.CodeProof
-	(*SecondFactorChange)(nil),                  // 69: granary.node.v1.SecondFactorChange
-	(*RefundSignIn)(nil),                        // 70: granary.node.v1.RefundSignIn
-	(*GetAccount)(nil),                          // 71: granary.node.v1.GetAccount
-	(*RevokeSessions)(nil),                      // 72: granary.node.v1.RevokeSessions
-	(*RenewSession)(nil),                        // 73: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 74: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 75: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 76: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 77: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 78: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 79: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 80: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 81: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 82: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 83: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 84: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 85: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 86: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 87: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 88: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 89: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 90: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 91: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 92: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 93: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 94: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 95: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 96: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 97: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 98: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 99: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 100: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 101: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 102: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 103: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 104: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 105: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 106: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 107: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 108: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 109: granary.node.v1.TenantLlm
-	(*RecordStorage)(nil),                       // 110: granary.node.v1.RecordStorage
-	(*ChargeLlmTokens)(nil),                     // 111: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 112: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 113: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 114: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 115: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 116: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 117: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 118: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 119: granary.node.v1.SearchPageToken
-	nil,                                         // 120: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 121: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 122: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 123: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 124: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 125: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 126: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 127: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 128: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 129: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 130: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 131: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 132: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 133: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 134: granary.v1.DocumentSpec
-	(*v1.TableReading)(nil),                     // 135: granary.v1.TableReading
-	(*v1.RecordResult)(nil),                     // 136: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 137: granary.v1.Document
-	(*v1.Event)(nil),                            // 138: granary.v1.Event
-	(*v1.Progress)(nil),                         // 139: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 140: granary.v1.KnowledgeBase
-	(*v1.FolderRule)(nil),                       // 141: granary.v1.FolderRule
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 142: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 143: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 144: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 145: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 146: granary.v1.TestRun
-	(*ReplicaControl)(nil),                      // 147: granary.node.v1.ReplicaControl
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 148: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 149: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 150: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 151: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 152: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 153: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 154: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 155: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 156: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 157: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 158: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 159: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 160: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 161: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 162: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 163: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 164: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 165: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 166: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 167: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 168: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 169: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 170: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 171: granary.v1.ExplainAccessRequest
-	(*v1.ListFoldersRequest)(nil),               // 172: granary.v1.ListFoldersRequest
-	(*v1.SetFolderAccessRequest)(nil),           // 173: granary.v1.SetFolderAccessRequest
-	(*ReadIndex)(nil),                           // 174: granary.node.v1.ReadIndex
-	(*RescoringVectors)(nil),                    // 175: granary.node.v1.RescoringVectors
-	(*v1.UpdateDocumentRequest)(nil),            // 176: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 177: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 178: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 179: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 180: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 181: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 182: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 183: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 184: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 185: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 186: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 187: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 188: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 189: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 190: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 191: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 192: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 193: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 194: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 195: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 196: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 197: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 198: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 199: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 200: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 201: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 202: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 203: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 204: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 205: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 206: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 207: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 208: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 209: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 210: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 211: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 212: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 213: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 214: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 215: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 216: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 217: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 218: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 219: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 220: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 221: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 222: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 223: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 224: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 225: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 226: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 227: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 228: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 229: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 230: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 231: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 232: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 233: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 234: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 235: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 236: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 237: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 238: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 239: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 240: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 241: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 242: granary.v1.ExplainAccessResponse
-	(*v1.ListFoldersResponse)(nil),              // 243: granary.v1.ListFoldersResponse
-	(*v1.Folder)(nil),                           // 244: granary.v1.Folder
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 245: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 246: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 247: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 248: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 249: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 250: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 251: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 252: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 253: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 254: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 255: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 256: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 257: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 258: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 259: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 260: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 261: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 262: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 263: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 264: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 265: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 266: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 267: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 268: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 269: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 270: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 271: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 272: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 273: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 274: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 275: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 276: granary.node.v1.ReadIndexResult
-	(*v1.Config)(nil),                           // 277: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 278: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 279: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 280: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 281: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 282: granary.v1.Webhook
-	(*Identity)(nil),                            // 283: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 284: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 285: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 286: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 287: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 288: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 289: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 290: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 291: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 292: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 293: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 294: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 295: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 296: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 297: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 298: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 299: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 300: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 301: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 302: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 303: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 304: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 305: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 306: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 307: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 308: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 309: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 310: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 311: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 312: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 313: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 314: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 315: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 316: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 317: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 318: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 319: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 320: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 321: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 322: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 323: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 324: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 325: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 326: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 327: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 328: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 329: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 330: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 331: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 332: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 333: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 334: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 335: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 336: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 337: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 338: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 339: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 340: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 341: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 342: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 343: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 344: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 345: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 346: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 347: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 348: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 349: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 350: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 351: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 352: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 353: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 354: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 355: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 356: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 357: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 358: granary.v1.File
-	(*v1.Tenant)(nil),                           // 359: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 360: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 361: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 362: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 363: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 364: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 365: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 366: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 367: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 368: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 369: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 370: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 371: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 372: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 373: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 374: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 375: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 376: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 377: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 378: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 379: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 380: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 381: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 382: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 383: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 384: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 385: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 386: granary.v1.Llm
+	(*Author)(nil),                              // 61: granary.node.v1.Author
+	(*NewInvitation)(nil),                       // 62: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 63: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 64: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 65: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 66: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 67: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 68: granary.node.v1.StartSession
+	(*CodeProof)(nil),                           // 69: granary.node.v1.CodeProof
+	(*SecondFactorChange)(nil),                  // 70: granary.node.v1.SecondFactorChange
+	(*RefundSignIn)(nil),                        // 71: granary.node.v1.RefundSignIn
+	(*GetAccount)(nil),                          // 72: granary.node.v1.GetAccount
+	(*RevokeSessions)(nil),                      // 73: granary.node.v1.RevokeSessions
+	(*RenewSession)(nil),                        // 74: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 75: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 76: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 77: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 78: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 79: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 80: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 81: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 82: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 83: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 84: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 85: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 86: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 87: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 88: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 89: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 90: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 91: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 92: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 93: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 94: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 95: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 96: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 97: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 98: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 99: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 100: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 101: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 102: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 103: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 104: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 105: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 106: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 107: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 108: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 109: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 110: granary.node.v1.TenantLlm
+	(*RecordStorage)(nil),                       // 111: granary.node.v1.RecordStorage
+	(*ChargeLlmTokens)(nil),                     // 112: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 113: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 114: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 115: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 116: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 117: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 118: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 119: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 120: granary.node.v1.SearchPageToken
+	nil,                                         // 121: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 122: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 123: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 124: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 125: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 126: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 127: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 128: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 129: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 130: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 131: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 132: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 133: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 134: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 135: granary.v1.DocumentSpec
+	(*v1.TableReading)(nil),                     // 136: granary.v1.TableReading
+	(*v1.RecordResult)(nil),                     // 137: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 138: granary.v1.Document
+	(*v1.Event)(nil),                            // 139: granary.v1.Event
+	(*v1.Progress)(nil),                         // 140: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 141: granary.v1.KnowledgeBase
+	(*v1.FolderRule)(nil),                       // 142: granary.v1.FolderRule
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 143: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 144: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 145: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 146: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 147: granary.v1.TestRun
+	(*ReplicaControl)(nil),                      // 148: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 149: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 150: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 151: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 152: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 153: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 154: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 155: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 156: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 157: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 158: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 159: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 160: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 161: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 162: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 163: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 164: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 165: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 166: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 167: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 168: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 169: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 170: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 171: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 172: granary.v1.ExplainAccessRequest
+	(*v1.ListFoldersRequest)(nil),               // 173: granary.v1.ListFoldersRequest
+	(*v1.SetFolderAccessRequest)(nil),           // 174: granary.v1.SetFolderAccessRequest
+	(*ReadIndex)(nil),                           // 175: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 176: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 177: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 178: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 179: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 180: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 181: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 182: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 183: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 184: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 185: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 186: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 187: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 188: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 189: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 190: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 191: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 192: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 193: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 194: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 195: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 196: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 197: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 198: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 199: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 200: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 201: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 202: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 203: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 204: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 205: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 206: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 207: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 208: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 209: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 210: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 211: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 212: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 213: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 214: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 215: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 216: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 217: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 218: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 219: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 220: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 221: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 222: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 223: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 224: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 225: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 226: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 227: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 228: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 229: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 230: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 231: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 232: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 233: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 234: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 235: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 236: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 237: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 238: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 239: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 240: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 241: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 242: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 243: granary.v1.ExplainAccessResponse
+	(*v1.ListFoldersResponse)(nil),              // 244: granary.v1.ListFoldersResponse
+	(*v1.Folder)(nil),                           // 245: granary.v1.Folder
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 246: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 247: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 248: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 249: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 250: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 251: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 252: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 253: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 254: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 255: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 256: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 257: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 258: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 259: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 260: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 261: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 262: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 263: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 264: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 265: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 266: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 267: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 268: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 269: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 270: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 271: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 272: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 273: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 274: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 275: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 276: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 277: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 278: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 279: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 280: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 281: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 282: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 283: granary.v1.Webhook
+	(*Identity)(nil),                            // 284: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 285: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 286: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 287: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 288: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 289: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 290: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 291: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 292: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 293: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 294: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 295: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 296: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 297: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 298: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 299: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 300: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 301: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 302: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 303: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 304: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 305: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 306: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 307: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 308: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 309: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 310: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 311: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 312: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 313: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 314: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 315: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 316: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 317: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 318: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 319: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 320: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 321: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 322: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 323: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 324: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 325: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 326: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 327: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 328: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 329: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 330: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 331: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 332: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 333: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 334: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 335: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 336: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 337: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 338: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 339: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 340: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 341: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 342: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 343: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 344: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 345: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 346: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 347: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 348: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 349: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 350: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 351: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 352: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 353: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 354: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 355: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 356: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 357: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 358: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 359: granary.v1.File
+	(*v1.Tenant)(nil),                           // 360: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 361: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 362: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 363: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 364: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 365: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 366: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 367: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 368: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 369: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 370: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 371: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 372: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 373: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 374: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 375: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 376: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 377: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 378: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 379: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 380: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 381: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 382: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 383: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 384: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 385: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 386: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 387: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	131, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	132, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	132, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	133, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	120, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	121, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	122, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	133, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	134, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	121, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	122, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	123, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	16,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	131, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	134, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	132, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	135, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	18,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	18,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	135, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
-	136, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	136, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
+	137, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	18,  // 18: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
 	24,  // 19: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
 	28,  // 20: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
 	15,  // 21: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
 	18,  // 22: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	137, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	134, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	138, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	135, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 25: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	131, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	133, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	138, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	139, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	123, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	140, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	132, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	134, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	139, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	140, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	124, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	141, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	36,  // 32: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	141, // 33: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
-	134, // 34: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	142, // 33: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
+	135, // 34: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 35: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	137, // 36: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	142, // 37: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	141, // 38: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
-	143, // 39: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	144, // 40: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	145, // 41: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	146, // 42: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	138, // 36: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	143, // 37: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	142, // 38: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
+	144, // 39: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	145, // 40: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	146, // 41: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	147, // 42: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 43: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	112, // 44: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	113, // 45: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	147, // 46: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
-	142, // 47: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	148, // 48: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	149, // 49: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	150, // 50: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	113, // 44: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	114, // 45: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	148, // 46: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	143, // 47: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	149, // 48: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	150, // 49: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	151, // 50: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	18,  // 51: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	151, // 52: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	152, // 53: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	153, // 54: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	154, // 55: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	155, // 56: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	156, // 57: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	157, // 58: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	158, // 59: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	159, // 60: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	160, // 61: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	161, // 62: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	162, // 63: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	163, // 64: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	152, // 52: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	153, // 53: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	154, // 54: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	155, // 55: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	156, // 56: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	157, // 57: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	158, // 58: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	159, // 59: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	160, // 60: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	161, // 61: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	162, // 62: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	163, // 63: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	164, // 64: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	45,  // 65: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
 	46,  // 66: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	164, // 67: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	165, // 68: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	165, // 69: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	166, // 70: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	167, // 71: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	168, // 72: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	169, // 73: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	170, // 74: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	171, // 75: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	165, // 67: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	166, // 68: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	166, // 69: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	167, // 70: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	168, // 71: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	169, // 72: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	170, // 73: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	171, // 74: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	172, // 75: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	13,  // 76: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	9,   // 77: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
 	10,  // 78: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	172, // 79: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
-	173, // 80: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
+	173, // 79: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
+	174, // 80: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
 	11,  // 81: granary.node.v1.KnowledgeBaseCall.find_denied:type_name -> granary.node.v1.Principals
 	30,  // 82: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	33,  // 83: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
 	53,  // 84: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	174, // 85: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
-	175, // 86: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	175, // 85: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	176, // 86: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
 	34,  // 87: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	37,  // 88: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	97,  // 89: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	98,  // 90: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	101, // 91: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	98,  // 89: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	99,  // 90: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	102, // 91: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	38,  // 92: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	32,  // 93: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	176, // 94: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	177, // 95: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	178, // 96: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	179, // 97: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	180, // 98: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	181, // 99: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	182, // 100: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	183, // 101: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	184, // 102: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	185, // 103: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	186, // 104: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	177, // 94: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	178, // 95: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	179, // 96: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	180, // 97: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	181, // 98: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	182, // 99: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	183, // 100: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	184, // 101: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	185, // 102: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	186, // 103: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	187, // 104: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	26,  // 105: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	187, // 106: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	188, // 107: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	189, // 108: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	190, // 109: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	191, // 110: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	192, // 111: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	193, // 112: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	194, // 113: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	195, // 114: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	188, // 106: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	189, // 107: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	190, // 108: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	191, // 109: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	192, // 110: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	193, // 111: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	194, // 112: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	195, // 113: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	196, // 114: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	27,  // 115: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	196, // 116: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	197, // 117: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	198, // 118: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	199, // 119: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	200, // 120: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	197, // 116: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	198, // 117: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	199, // 118: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	200, // 119: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	201, // 120: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	39,  // 121: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	201, // 122: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	202, // 123: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	203, // 124: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	204, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	205, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	202, // 122: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	203, // 123: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	204, // 124: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	205, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	206, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
 	40,  // 127: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	206, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	207, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	208, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	207, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	208, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	209, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	41,  // 131: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	209, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	210, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	42,  // 133: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	210, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	211, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	211, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	212, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	48,  // 136: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	50,  // 137: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	110, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	212, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	213, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	214, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	111, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	213, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	214, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	215, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	29,  // 142: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	215, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	216, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	217, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	218, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	219, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	216, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	217, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	218, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	219, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	220, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	19,  // 148: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	20,  // 149: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
 	22,  // 150: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	220, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	221, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	221, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	222, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	25,  // 153: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	222, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	223, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	224, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	225, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	223, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	224, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	225, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	226, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
 	1,   // 158: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	117, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	118, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	226, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	118, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	119, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	227, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
 	15,  // 162: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	140, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	141, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	28,  // 164: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	137, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	227, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	228, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	229, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	138, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	228, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	229, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	230, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	47,  // 169: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	230, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	231, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	232, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	233, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	234, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	235, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	236, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	237, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	238, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	239, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	240, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	241, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	242, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	231, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	232, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	233, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	234, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	235, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	236, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	237, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	238, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	239, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	240, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	241, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	242, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	243, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	14,  // 183: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	243, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
-	244, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
+	244, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
+	245, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
 	11,  // 186: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
 	31,  // 187: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	43,  // 188: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	245, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	246, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	247, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	248, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	249, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	250, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	251, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	252, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	253, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	254, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	255, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	256, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	257, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	258, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	143, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	259, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	260, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	261, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	262, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	80,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	263, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	146, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	264, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	246, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	247, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	248, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	249, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	250, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	251, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	252, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	253, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	254, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	255, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	256, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	257, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	258, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	259, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	144, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	260, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	261, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	262, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	263, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	81,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	264, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	147, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	265, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	35,  // 212: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	103, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	99,  // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	104, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	100, // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
 	49,  // 215: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	51,  // 216: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	265, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	266, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	267, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	268, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	269, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	270, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	271, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	266, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	267, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	268, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	269, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	270, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	271, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	272, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
 	21,  // 224: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
 	23,  // 225: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	272, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	273, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	274, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	275, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	276, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	175, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	277, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	278, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	279, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	273, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	274, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	275, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	276, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	277, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	176, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	278, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	279, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	280, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
 	54,  // 235: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	280, // 236: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	281, // 237: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	282, // 238: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	283, // 239: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	279, // 240: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	281, // 236: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	282, // 237: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	283, // 238: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	284, // 239: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	280, // 240: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
 	4,   // 241: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	133, // 242: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	76,  // 243: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	134, // 242: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	77,  // 243: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 244: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	284, // 245: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	285, // 246: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	133, // 247: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	286, // 248: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	131, // 249: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	287, // 250: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	61,  // 251: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	61,  // 252: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	288, // 253: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	133, // 254: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	133, // 255: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	131, // 256: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	68,  // 257: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	69,  // 258: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	289, // 259: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	133, // 260: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	290, // 261: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	291, // 262: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	292, // 263: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	293, // 264: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	294, // 265: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	82,  // 266: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	133, // 267: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	133, // 268: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	131, // 269: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	131, // 270: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 271: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	295, // 272: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	296, // 273: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	83,  // 274: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	84,  // 275: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	85,  // 276: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	12,  // 277: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	297, // 278: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	33,  // 279: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	59,  // 280: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	81,  // 281: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	78,  // 282: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	298, // 283: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	299, // 284: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	300, // 285: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	79,  // 286: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	301, // 287: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	302, // 288: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 289: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	303, // 290: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	304, // 291: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	305, // 292: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 293: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	306, // 294: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	307, // 295: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	62,  // 296: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	308, // 297: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	309, // 298: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	310, // 299: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	63,  // 300: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	311, // 301: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	65,  // 302: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	67,  // 303: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	73,  // 304: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	74,  // 305: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	75,  // 306: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	70,  // 307: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	312, // 308: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	313, // 309: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	314, // 310: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	71,  // 311: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	72,  // 312: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	315, // 313: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	316, // 314: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	317, // 315: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	318, // 316: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	319, // 317: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	320, // 318: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	321, // 319: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	322, // 320: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	323, // 321: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	324, // 322: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	291, // 323: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	325, // 324: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	326, // 325: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	327, // 326: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	328, // 327: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	329, // 328: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	330, // 329: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	77,  // 330: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	331, // 331: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	86,  // 332: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	332, // 333: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	91,  // 334: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	105, // 335: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	333, // 336: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	96,  // 337: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	90,  // 338: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	104, // 339: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	102, // 340: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	111, // 341: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	110, // 342: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	334, // 343: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	335, // 344: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	336, // 345: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	108, // 346: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	337, // 347: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	338, // 348: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	339, // 349: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	283, // 350: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	340, // 351: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	341, // 352: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	342, // 353: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	343, // 354: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	344, // 355: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	345, // 356: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	346, // 357: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	347, // 358: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	348, // 359: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 360: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	93,  // 361: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	89,  // 362: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	349, // 363: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	56,  // 364: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	350, // 365: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	351, // 366: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	352, // 367: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	353, // 368: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	57,  // 369: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	354, // 370: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	355, // 371: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	356, // 372: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	55,  // 373: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	357, // 374: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	17,  // 375: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	358, // 376: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	277, // 377: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	323, // 378: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	302, // 379: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	15,  // 380: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	133, // 381: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	143, // 382: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	100, // 383: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	100, // 384: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	133, // 385: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	131, // 386: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	15,  // 387: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	359, // 388: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	53,  // 389: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	360, // 390: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	43,  // 391: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	60,  // 392: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	361, // 393: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	362, // 394: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	363, // 395: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	364, // 396: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	365, // 397: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	366, // 398: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 399: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	367, // 400: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	64,  // 401: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	368, // 402: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	66,  // 403: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	314, // 404: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	369, // 405: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	323, // 406: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	370, // 407: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	371, // 408: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	372, // 409: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	373, // 410: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	87,  // 411: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	374, // 412: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	375, // 413: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	109, // 414: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	285, // 415: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	376, // 416: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	377, // 417: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	378, // 418: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	379, // 419: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	380, // 420: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	92,  // 421: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	106, // 422: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	381, // 423: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	348, // 424: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	95,  // 425: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	58,  // 426: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	382, // 427: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	383, // 428: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	384, // 429: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	385, // 430: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	386, // 431: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 432: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	115, // 433: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	114, // 434: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	124, // 435: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	125, // 436: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	126, // 437: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	115, // 438: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	127, // 439: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	112, // 440: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	128, // 441: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	129, // 442: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	133, // 443: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	130, // 444: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	137, // 445: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	116, // 446: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	447, // [447:447] is the sub-list for method output_type
-	447, // [447:447] is the sub-list for method input_type
-	447, // [447:447] is the sub-list for extension type_name
-	447, // [447:447] is the sub-list for extension extendee
-	0,   // [0:447] is the sub-list for field type_name
+	285, // 245: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	286, // 246: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	134, // 247: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	287, // 248: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	61,  // 249: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
+	284, // 250: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
+	132, // 251: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	288, // 252: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	62,  // 253: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	62,  // 254: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	289, // 255: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	134, // 256: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	134, // 257: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	132, // 258: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	69,  // 259: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	70,  // 260: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	290, // 261: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	134, // 262: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	291, // 263: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	292, // 264: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	293, // 265: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	294, // 266: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	295, // 267: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	83,  // 268: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	134, // 269: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	134, // 270: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	132, // 271: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	132, // 272: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 273: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	296, // 274: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	297, // 275: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	84,  // 276: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	85,  // 277: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	86,  // 278: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	12,  // 279: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	298, // 280: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	33,  // 281: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	59,  // 282: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	82,  // 283: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	79,  // 284: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	299, // 285: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	300, // 286: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	301, // 287: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	80,  // 288: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	302, // 289: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	303, // 290: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 291: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	304, // 292: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	305, // 293: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	306, // 294: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 295: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	307, // 296: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	308, // 297: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	63,  // 298: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	309, // 299: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	310, // 300: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	311, // 301: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	64,  // 302: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	312, // 303: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	66,  // 304: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	68,  // 305: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	74,  // 306: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	75,  // 307: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	76,  // 308: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	71,  // 309: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	313, // 310: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	314, // 311: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	315, // 312: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	72,  // 313: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	73,  // 314: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	316, // 315: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	317, // 316: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	318, // 317: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	319, // 318: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	320, // 319: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	321, // 320: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	322, // 321: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	323, // 322: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	324, // 323: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	325, // 324: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	292, // 325: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	326, // 326: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	327, // 327: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	328, // 328: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	329, // 329: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	330, // 330: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	331, // 331: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	78,  // 332: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	332, // 333: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	87,  // 334: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	333, // 335: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	92,  // 336: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	106, // 337: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	334, // 338: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	97,  // 339: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	91,  // 340: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	105, // 341: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	103, // 342: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	112, // 343: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	111, // 344: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	335, // 345: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	336, // 346: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	337, // 347: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	109, // 348: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	338, // 349: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	339, // 350: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	340, // 351: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	284, // 352: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	341, // 353: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	342, // 354: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	343, // 355: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	344, // 356: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	345, // 357: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	346, // 358: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	347, // 359: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	348, // 360: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	349, // 361: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	95,  // 362: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	94,  // 363: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	90,  // 364: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	350, // 365: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	56,  // 366: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	351, // 367: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	352, // 368: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	353, // 369: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	354, // 370: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	57,  // 371: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	355, // 372: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	356, // 373: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	357, // 374: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	55,  // 375: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	358, // 376: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	17,  // 377: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	359, // 378: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	278, // 379: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	324, // 380: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	303, // 381: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	15,  // 382: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	134, // 383: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	144, // 384: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	101, // 385: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	101, // 386: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	134, // 387: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	132, // 388: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	15,  // 389: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	360, // 390: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	53,  // 391: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	361, // 392: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	43,  // 393: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	60,  // 394: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	362, // 395: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	363, // 396: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	364, // 397: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	365, // 398: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	366, // 399: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	367, // 400: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 401: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	368, // 402: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	65,  // 403: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	369, // 404: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	67,  // 405: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	315, // 406: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	370, // 407: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	324, // 408: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	371, // 409: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	372, // 410: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	373, // 411: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	374, // 412: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	88,  // 413: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	375, // 414: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	376, // 415: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	110, // 416: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	286, // 417: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	377, // 418: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	378, // 419: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	379, // 420: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	380, // 421: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	381, // 422: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	93,  // 423: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	107, // 424: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	382, // 425: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	349, // 426: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	96,  // 427: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	58,  // 428: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	383, // 429: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	384, // 430: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	385, // 431: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	386, // 432: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	387, // 433: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 434: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	116, // 435: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	115, // 436: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	125, // 437: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	126, // 438: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	127, // 439: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	116, // 440: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	128, // 441: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	113, // 442: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	129, // 443: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	130, // 444: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	134, // 445: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	131, // 446: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	138, // 447: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	117, // 448: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	449, // [449:449] is the sub-list for method output_type
+	449, // [449:449] is the sub-list for method input_type
+	449, // [449:449] is the sub-list for extension type_name
+	449, // [449:449] is the sub-list for extension extendee
+	0,   // [0:449] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -15676,7 +15767,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_ReadIndex)(nil),
 		(*KnowledgeBaseReply_RescoringVectors)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[87].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[88].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -15780,7 +15871,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[106].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[107].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -15833,7 +15924,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   130,
+			NumMessages:   131,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -90,10 +90,10 @@ type IdentityProviderServiceClient interface {
 	// Sets or replaces the identity provider, after reading its discovery document and signing keys.
 	// Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
 	// (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-	// IDENTITY_PROVIDER_FORBIDDEN).
+	// IDENTITY_PROVIDER_FORBIDDEN, SSO_LOCKOUT).
 	SetIdentityProvider(context.Context, *v1.SetIdentityProviderRequest) (*v1.SetIdentityProviderResponse, error)
 	// Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
-	// Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+	// Errors: FAILED_PRECONDITION (SSO_REQUIRED while the tenant requires single sign-on, SSO_LOCKOUT).
 	DeleteIdentityProvider(context.Context, *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error)
 	// Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
 	// Errors: those of SetIdentityProvider.
@@ -117,10 +117,10 @@ type IdentityProviderServiceHandler interface {
 	// Sets or replaces the identity provider, after reading its discovery document and signing keys.
 	// Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
 	// (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-	// IDENTITY_PROVIDER_FORBIDDEN).
+	// IDENTITY_PROVIDER_FORBIDDEN, SSO_LOCKOUT).
 	SetIdentityProvider(context.Context, *v1.SetIdentityProviderRequest) (*v1.SetIdentityProviderResponse, error)
 	// Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
-	// Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+	// Errors: FAILED_PRECONDITION (SSO_REQUIRED while the tenant requires single sign-on, SSO_LOCKOUT).
 	DeleteIdentityProvider(context.Context, *v1.DeleteIdentityProviderRequest) (*emptypb.Empty, error)
 	// Starts a test sign-in with settings that need not be saved. Open the returned URL in a browser.
 	// Errors: those of SetIdentityProvider.

@@ -22,7 +22,8 @@ export const file_granary_v1_access: GenFile = /*@__PURE__*/
  */
 export type AccessGrant = Message<"granary.v1.AccessGrant"> & {
   /**
-   * The role: viewer, editor or admin.
+   * The role: viewer, editor or admin. An API key can instead have scim as its only role, in the whole
+   * tenant, which allows provisioning and nothing else.
    *
    * @generated from field: string role = 1;
    */

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/identity_provider.proto.
  */
 export const file_granary_v1_identity_provider: GenFile = /*@__PURE__*/
-  fileDesc("CiJncmFuYXJ5L3YxL2lkZW50aXR5X3Byb3ZpZGVyLnByb3RvEgpncmFuYXJ5LnYxIqMFChBJZGVudGl0eVByb3ZpZGVyEg4KBmlzc3VlchgBIAEoCRIQCghhdWRpZW5jZRgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEQoJY2xpZW50X2lkGAQgASgJEg4KBnNjb3BlcxgFIAMoCRJACgpwYXJhbWV0ZXJzGAYgAygLMiwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyLlBhcmFtZXRlcnNFbnRyeRIUCgx1c2VfaWRfdG9rZW4YByABKAgSFQoNc3ViamVjdF9jbGFpbRgIIAEoCRITCgtyb2xlc19jbGFpbRgJIAEoCRIUCgxncm91cHNfY2xhaW0YCiABKAkSEwoLZW1haWxfY2xhaW0YCyABKAkSNgoFcm9sZXMYDCADKAsyJy5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXIuUm9sZXNFbnRyeRI4CgllbmRwb2ludHMYDSABKAsyJS5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXJFbmRwb2ludHMSLwoLdXBkYXRlX3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnByZXNldBgPIAEoCRIaCg1jbGllbnRfc2VjcmV0GBAgASgJQgOAAQESGQoRaGFzX2NsaWVudF9zZWNyZXQYESABKAgSEwoLdHJ1c3RfZW1haWwYEiABKAgSDwoHZG9tYWlucxgTIAMoCRIUCgxkZWZhdWx0X3JvbGUYFCABKAkaMQoPUGFyYW1ldGVyc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaLAoKUm9sZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIscBChlJZGVudGl0eVByb3ZpZGVyRW5kcG9pbnRzEhUKDWF1dGhvcml6YXRpb24YASABKAkSDQoFdG9rZW4YAiABKAkSEgoKcmV2b2NhdGlvbhgDIAEoCRITCgtlbmRfc2Vzc2lvbhgEIAEoCRIbChNpZF90b2tlbl9hbGdvcml0aG1zGAUgAygJEhQKDHNlbmRzX2lzc3VlchgGIAEoCBIQCgh1c2VyaW5mbxgHIAEoCRIWCg5kZWZhdWx0X3Njb3BlcxgIIAMoCSIcChpHZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdCK/AQobR2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlEjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyEhQKDHJlZGlyZWN0X3VyaRgCIAEoCRIXCg90ZW5hbnRfYXVkaWVuY2UYAyABKAkSEwoLc2lnbl9pbl91cmwYBCABKAkSEQoJZm9yYmlkZGVuGAUgASgIEhAKCHNjaW1fdXJsGAYgASgJImkKGlNldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0EjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyEhIKCnJlcXVlc3RfaWQYAiABKAkiVgobU2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlEjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyIjMKHURlbGV0ZUlkZW50aXR5UHJvdmlkZXJSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkiUQoWQmVnaW5UZXN0U2lnbkluUmVxdWVzdBI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlciJPChdCZWdpblRlc3RTaWduSW5SZXNwb25zZRIeChFhdXRob3JpemF0aW9uX3VybBgBIAEoCUIDgAEBEhQKB2F0dGVtcHQYAiABKAlCA4ABASJKChdGaW5pc2hUZXN0U2lnbkluUmVxdWVzdBIUCgdhdHRlbXB0GAEgASgJQgOAAQESGQoMY2FsbGJhY2tfdXJsGAIgASgJQgOAAQEilAIKGEZpbmlzaFRlc3RTaWduSW5SZXNwb25zZRJACgZjbGFpbXMYASADKAsyMC5ncmFuYXJ5LnYxLkZpbmlzaFRlc3RTaWduSW5SZXNwb25zZS5DbGFpbXNFbnRyeRIRCglyZWplY3Rpb24YAiABKAkSDgoGbWVtYmVyGAMgASgJEhUKDWlzX25ld19tZW1iZXIYBCABKAgSJwoGZ3JhbnRzGAUgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBISCgpwcmluY2lwYWxzGAYgAygJEhAKCHdhcm5pbmdzGAcgAygJGi0KC0NsYWltc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEykAQKF0lkZW50aXR5UHJvdmlkZXJTZXJ2aWNlEmsKE0dldElkZW50aXR5UHJvdmlkZXISJi5ncmFuYXJ5LnYxLkdldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0GicuZ3JhbmFyeS52MS5HZXRJZGVudGl0eVByb3ZpZGVyUmVzcG9uc2UiA5ACARJrChNTZXRJZGVudGl0eVByb3ZpZGVyEiYuZ3JhbmFyeS52MS5TZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBonLmdyYW5hcnkudjEuU2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlIgOQAgISYAoWRGVsZXRlSWRlbnRpdHlQcm92aWRlchIpLmdyYW5hcnkudjEuRGVsZXRlSWRlbnRpdHlQcm92aWRlclJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJaCg9CZWdpblRlc3RTaWduSW4SIi5ncmFuYXJ5LnYxLkJlZ2luVGVzdFNpZ25JblJlcXVlc3QaIy5ncmFuYXJ5LnYxLkJlZ2luVGVzdFNpZ25JblJlc3BvbnNlEl0KEEZpbmlzaFRlc3RTaWduSW4SIy5ncmFuYXJ5LnYxLkZpbmlzaFRlc3RTaWduSW5SZXF1ZXN0GiQuZ3JhbmFyeS52MS5GaW5pc2hUZXN0U2lnbkluUmVzcG9uc2VCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_access]);
+  fileDesc("CiJncmFuYXJ5L3YxL2lkZW50aXR5X3Byb3ZpZGVyLnByb3RvEgpncmFuYXJ5LnYxIsMFChBJZGVudGl0eVByb3ZpZGVyEg4KBmlzc3VlchgBIAEoCRIQCghhdWRpZW5jZRgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEQoJY2xpZW50X2lkGAQgASgJEg4KBnNjb3BlcxgFIAMoCRJACgpwYXJhbWV0ZXJzGAYgAygLMiwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyLlBhcmFtZXRlcnNFbnRyeRIUCgx1c2VfaWRfdG9rZW4YByABKAgSFQoNc3ViamVjdF9jbGFpbRgIIAEoCRITCgtyb2xlc19jbGFpbRgJIAEoCRIUCgxncm91cHNfY2xhaW0YCiABKAkSEwoLZW1haWxfY2xhaW0YCyABKAkSNgoFcm9sZXMYDCADKAsyJy5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXIuUm9sZXNFbnRyeRI4CgllbmRwb2ludHMYDSABKAsyJS5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXJFbmRwb2ludHMSLwoLdXBkYXRlX3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnByZXNldBgPIAEoCRIaCg1jbGllbnRfc2VjcmV0GBAgASgJQgOAAQESGQoRaGFzX2NsaWVudF9zZWNyZXQYESABKAgSEwoLdHJ1c3RfZW1haWwYEiABKAgSDwoHZG9tYWlucxgTIAMoCRIUCgxkZWZhdWx0X3JvbGUYFCABKAkSHgoWdHJ1c3RfdW52ZXJpZmllZF9lbWFpbBgVIAEoCBoxCg9QYXJhbWV0ZXJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARosCgpSb2xlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEixwEKGUlkZW50aXR5UHJvdmlkZXJFbmRwb2ludHMSFQoNYXV0aG9yaXphdGlvbhgBIAEoCRINCgV0b2tlbhgCIAEoCRISCgpyZXZvY2F0aW9uGAMgASgJEhMKC2VuZF9zZXNzaW9uGAQgASgJEhsKE2lkX3Rva2VuX2FsZ29yaXRobXMYBSADKAkSFAoMc2VuZHNfaXNzdWVyGAYgASgIEhAKCHVzZXJpbmZvGAcgASgJEhYKDmRlZmF1bHRfc2NvcGVzGAggAygJIisKGkdldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0Eg0KBWNoZWNrGAEgASgIIvYBChtHZXRJZGVudGl0eVByb3ZpZGVyUmVzcG9uc2USNwoRaWRlbnRpdHlfcHJvdmlkZXIYASABKAsyHC5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXISFAoMcmVkaXJlY3RfdXJpGAIgASgJEhcKD3RlbmFudF9hdWRpZW5jZRgDIAEoCRITCgtzaWduX2luX3VybBgEIAEoCRIRCglmb3JiaWRkZW4YBSABKAgSEAoIc2NpbV91cmwYBiABKAkSNQoIcHJvYmxlbXMYByADKAsyIy5ncmFuYXJ5LnYxLklkZW50aXR5UHJvdmlkZXJQcm9ibGVtIjcKF0lkZW50aXR5UHJvdmlkZXJQcm9ibGVtEg8KB21lc3NhZ2UYASABKAkSCwoDZml4GAIgASgJIoABChpTZXRJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBI3ChFpZGVudGl0eV9wcm92aWRlchgBIAEoCzIcLmdyYW5hcnkudjEuSWRlbnRpdHlQcm92aWRlchISCgpyZXF1ZXN0X2lkGAIgASgJEhUKDWFsbG93X2xvY2tvdXQYAyABKAgiVgobU2V0SWRlbnRpdHlQcm92aWRlclJlc3BvbnNlEjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyIkoKHURlbGV0ZUlkZW50aXR5UHJvdmlkZXJSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSFQoNYWxsb3dfbG9ja291dBgCIAEoCCJRChZCZWdpblRlc3RTaWduSW5SZXF1ZXN0EjcKEWlkZW50aXR5X3Byb3ZpZGVyGAEgASgLMhwuZ3JhbmFyeS52MS5JZGVudGl0eVByb3ZpZGVyIk8KF0JlZ2luVGVzdFNpZ25JblJlc3BvbnNlEh4KEWF1dGhvcml6YXRpb25fdXJsGAEgASgJQgOAAQESFAoHYXR0ZW1wdBgCIAEoCUIDgAEBIkoKF0ZpbmlzaFRlc3RTaWduSW5SZXF1ZXN0EhQKB2F0dGVtcHQYASABKAlCA4ABARIZCgxjYWxsYmFja191cmwYAiABKAlCA4ABASKUAgoYRmluaXNoVGVzdFNpZ25JblJlc3BvbnNlEkAKBmNsYWltcxgBIAMoCzIwLmdyYW5hcnkudjEuRmluaXNoVGVzdFNpZ25JblJlc3BvbnNlLkNsYWltc0VudHJ5EhEKCXJlamVjdGlvbhgCIAEoCRIOCgZtZW1iZXIYAyABKAkSFQoNaXNfbmV3X21lbWJlchgEIAEoCBInCgZncmFudHMYBSADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50EhIKCnByaW5jaXBhbHMYBiADKAkSEAoId2FybmluZ3MYByADKAkaLQoLQ2xhaW1zRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ATKQBAoXSWRlbnRpdHlQcm92aWRlclNlcnZpY2USawoTR2V0SWRlbnRpdHlQcm92aWRlchImLmdyYW5hcnkudjEuR2V0SWRlbnRpdHlQcm92aWRlclJlcXVlc3QaJy5ncmFuYXJ5LnYxLkdldElkZW50aXR5UHJvdmlkZXJSZXNwb25zZSIDkAIBEmsKE1NldElkZW50aXR5UHJvdmlkZXISJi5ncmFuYXJ5LnYxLlNldElkZW50aXR5UHJvdmlkZXJSZXF1ZXN0GicuZ3JhbmFyeS52MS5TZXRJZGVudGl0eVByb3ZpZGVyUmVzcG9uc2UiA5ACAhJgChZEZWxldGVJZGVudGl0eVByb3ZpZGVyEikuZ3JhbmFyeS52MS5EZWxldGVJZGVudGl0eVByb3ZpZGVyUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEloKD0JlZ2luVGVzdFNpZ25JbhIiLmdyYW5hcnkudjEuQmVnaW5UZXN0U2lnbkluUmVxdWVzdBojLmdyYW5hcnkudjEuQmVnaW5UZXN0U2lnbkluUmVzcG9uc2USXQoQRmluaXNoVGVzdFNpZ25JbhIjLmdyYW5hcnkudjEuRmluaXNoVGVzdFNpZ25JblJlcXVlc3QaJC5ncmFuYXJ5LnYxLkZpbmlzaFRlc3RTaWduSW5SZXNwb25zZUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_access]);
 
 /**
  * The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
@@ -169,6 +169,14 @@ export type IdentityProvider = Message<"granary.v1.IdentityProvider"> & {
    * @generated from field: string default_role = 20;
    */
   defaultRole: string;
+
+  /**
+   * Treats an email address in one of `domains` as verified even if `email_verified` is false. Set it
+   * only if users cannot choose their own address at the provider.
+   *
+   * @generated from field: bool trust_unverified_email = 21;
+   */
+  trustUnverifiedEmail: boolean;
 };
 
 /**
@@ -250,6 +258,12 @@ export const IdentityProviderEndpointsSchema: GenMessage<IdentityProviderEndpoin
  * @generated from message granary.v1.GetIdentityProviderRequest
  */
 export type GetIdentityProviderRequest = Message<"granary.v1.GetIdentityProviderRequest"> & {
+  /**
+   * Also contacts the provider, and fills in `problems`. That can take ten seconds.
+   *
+   * @generated from field: bool check = 1;
+   */
+  check: boolean;
 };
 
 /**
@@ -306,6 +320,13 @@ export type GetIdentityProviderResponse = Message<"granary.v1.GetIdentityProvide
    * @generated from field: string scim_url = 6;
    */
   scimUrl: string;
+
+  /**
+   * What `check` has found, such as a client secret that the provider rejects.
+   *
+   * @generated from field: repeated granary.v1.IdentityProviderProblem problems = 7;
+   */
+  problems: IdentityProviderProblem[];
 };
 
 /**
@@ -314,6 +335,32 @@ export type GetIdentityProviderResponse = Message<"granary.v1.GetIdentityProvide
  */
 export const GetIdentityProviderResponseSchema: GenMessage<GetIdentityProviderResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_identity_provider, 3);
+
+/**
+ * Something that an admin should correct about the identity provider.
+ *
+ * @generated from message granary.v1.IdentityProviderProblem
+ */
+export type IdentityProviderProblem = Message<"granary.v1.IdentityProviderProblem"> & {
+  /**
+   * @generated from field: string message = 1;
+   */
+  message: string;
+
+  /**
+   * What to do about it.
+   *
+   * @generated from field: string fix = 2;
+   */
+  fix: string;
+};
+
+/**
+ * Describes the message granary.v1.IdentityProviderProblem.
+ * Use `create(IdentityProviderProblemSchema)` to create a new message.
+ */
+export const IdentityProviderProblemSchema: GenMessage<IdentityProviderProblem> = /*@__PURE__*/
+  messageDesc(file_granary_v1_identity_provider, 4);
 
 /**
  * The request of SetIdentityProvider.
@@ -334,6 +381,13 @@ export type SetIdentityProviderRequest = Message<"granary.v1.SetIdentityProvider
    * @generated from field: string request_id = 2;
    */
   requestId: string;
+
+  /**
+   * Saves the settings even if the caller could then no longer sign in as an admin.
+   *
+   * @generated from field: bool allow_lockout = 3;
+   */
+  allowLockout: boolean;
 };
 
 /**
@@ -341,7 +395,7 @@ export type SetIdentityProviderRequest = Message<"granary.v1.SetIdentityProvider
  * Use `create(SetIdentityProviderRequestSchema)` to create a new message.
  */
 export const SetIdentityProviderRequestSchema: GenMessage<SetIdentityProviderRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 4);
+  messageDesc(file_granary_v1_identity_provider, 5);
 
 /**
  * The response of SetIdentityProvider.
@@ -360,7 +414,7 @@ export type SetIdentityProviderResponse = Message<"granary.v1.SetIdentityProvide
  * Use `create(SetIdentityProviderResponseSchema)` to create a new message.
  */
 export const SetIdentityProviderResponseSchema: GenMessage<SetIdentityProviderResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 5);
+  messageDesc(file_granary_v1_identity_provider, 6);
 
 /**
  * The request of DeleteIdentityProvider.
@@ -374,6 +428,13 @@ export type DeleteIdentityProviderRequest = Message<"granary.v1.DeleteIdentityPr
    * @generated from field: string request_id = 1;
    */
   requestId: string;
+
+  /**
+   * Removes the provider even if the caller could then no longer sign in as an admin.
+   *
+   * @generated from field: bool allow_lockout = 2;
+   */
+  allowLockout: boolean;
 };
 
 /**
@@ -381,7 +442,7 @@ export type DeleteIdentityProviderRequest = Message<"granary.v1.DeleteIdentityPr
  * Use `create(DeleteIdentityProviderRequestSchema)` to create a new message.
  */
 export const DeleteIdentityProviderRequestSchema: GenMessage<DeleteIdentityProviderRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 6);
+  messageDesc(file_granary_v1_identity_provider, 7);
 
 /**
  * The request of BeginTestSignIn.
@@ -402,7 +463,7 @@ export type BeginTestSignInRequest = Message<"granary.v1.BeginTestSignInRequest"
  * Use `create(BeginTestSignInRequestSchema)` to create a new message.
  */
 export const BeginTestSignInRequestSchema: GenMessage<BeginTestSignInRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 7);
+  messageDesc(file_granary_v1_identity_provider, 8);
 
 /**
  * The response of BeginTestSignIn.
@@ -430,7 +491,7 @@ export type BeginTestSignInResponse = Message<"granary.v1.BeginTestSignInRespons
  * Use `create(BeginTestSignInResponseSchema)` to create a new message.
  */
 export const BeginTestSignInResponseSchema: GenMessage<BeginTestSignInResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 8);
+  messageDesc(file_granary_v1_identity_provider, 9);
 
 /**
  * The request of FinishTestSignIn.
@@ -456,7 +517,7 @@ export type FinishTestSignInRequest = Message<"granary.v1.FinishTestSignInReques
  * Use `create(FinishTestSignInRequestSchema)` to create a new message.
  */
 export const FinishTestSignInRequestSchema: GenMessage<FinishTestSignInRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 9);
+  messageDesc(file_granary_v1_identity_provider, 10);
 
 /**
  * The response of FinishTestSignIn.
@@ -519,7 +580,7 @@ export type FinishTestSignInResponse = Message<"granary.v1.FinishTestSignInRespo
  * Use `create(FinishTestSignInResponseSchema)` to create a new message.
  */
 export const FinishTestSignInResponseSchema: GenMessage<FinishTestSignInResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_identity_provider, 10);
+  messageDesc(file_granary_v1_identity_provider, 11);
 
 /**
  * The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only.
@@ -541,7 +602,7 @@ export const IdentityProviderService: GenService<{
    * Sets or replaces the identity provider, after reading its discovery document and signing keys.
    * Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
    * (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
-   * IDENTITY_PROVIDER_FORBIDDEN).
+   * IDENTITY_PROVIDER_FORBIDDEN, SSO_LOCKOUT).
    *
    * @generated from rpc granary.v1.IdentityProviderService.SetIdentityProvider
    */
@@ -552,7 +613,7 @@ export const IdentityProviderService: GenService<{
   },
   /**
    * Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
-   * Errors: FAILED_PRECONDITION (SSO_REQUIRED) while the tenant requires single sign-on.
+   * Errors: FAILED_PRECONDITION (SSO_REQUIRED while the tenant requires single sign-on, SSO_LOCKOUT).
    *
    * @generated from rpc granary.v1.IdentityProviderService.DeleteIdentityProvider
    */

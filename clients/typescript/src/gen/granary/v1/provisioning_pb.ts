@@ -267,7 +267,8 @@ export const DeleteScimResourceRequestSchema: GenMessage<DeleteScimResourceReque
 
 /**
  * The users and groups that an identity provider maintains in the caller's tenant. Providers do not call
- * this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it.
+ * this service, but the SCIM 2.0 endpoints below /scim/v2 in front of it. Besides admins, API keys with the
+ * role `scim` may call it.
  *
  * @generated from service granary.v1.ProvisioningService
  */

@@ -2,7 +2,7 @@ import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { Alert, Badge, Button, Checkbox, NativeSelect, TextInput } from "@mantine/core";
 import { AccessService, type ApiKey } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
-import { useCaller } from "../../api/caller";
+import { useCaller, useHasRole } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
 import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
@@ -90,6 +90,7 @@ export function Keys(): ReactNode {
 }
 
 function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
+  const isTenantAdmin = useHasRole("admin");
   return (
     <CallDialog
       title="New API key"
@@ -117,11 +118,12 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         maxLength={200}
         data-autofocus
       />
-      <RoleField />
-      <RoleScopeFields />
+      <RoleField withScim={isTenantAdmin}>
+        <RoleScopeFields />
+        <Checkbox name="delegate" label="Can create tokens for any end user" />
+      </RoleField>
       <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
       <TextInput name="rate" label="Calls per minute" type="number" min={1} max={1_000_000} placeholder="No limit" />
-      <Checkbox name="delegate" label="Can create tokens for any end user" />
     </CallDialog>
   );
 }

@@ -1,4 +1,4 @@
-import { Alert, Button, Paper, Stack, Text } from "@mantine/core";
+import { Alert, Button, Checkbox, Paper, Stack, Text } from "@mantine/core";
 import { type GetIdentityProviderResponse, IdentityProviderService } from "@v1/identity_provider_pb";
 import type { ReactNode } from "react";
 import { useCallQuery } from "../../api/calls";
@@ -41,6 +41,7 @@ export function SingleSignOn(): ReactNode {
             <Alert color={stored && !state.forbidden ? "green" : "gray"} role="status" className="written">
               {describe(state)}
             </Alert>
+            {stored && <Problems />}
             <SingleSignOnPolicy />
             {!state.forbidden && (
               <>
@@ -57,15 +58,26 @@ export function SingleSignOn(): ReactNode {
         <CallDialog
           title="Remove the identity provider?"
           action="Remove"
-          says="Everybody who signed in through it is signed out. If that includes you, make sure that an admin has a password or an API key."
+          says="Everybody who signed in through it is signed out."
           danger
           method={deleteIdentityProvider}
-          request={() => ({})}
+          request={(form) => ({ allowLockout: form.has("allowLockout") })}
           outdates={getIdentityProvider}
-        />
+        >
+          <Checkbox name="allowLockout" label="Even if it locks me out" />
+        </CallDialog>
       )}
     </Section>
   );
+}
+
+/** Has a call of its own, so that a provider that does not answer holds up nothing else. */
+function Problems(): ReactNode {
+  return useCallQuery(getIdentityProvider, { check: true }).data?.problems.map(({ message, fix }) => (
+    <Alert key={message} color="red" className="written">
+      {message} {fix}
+    </Alert>
+  ));
 }
 
 function describe({ identityProvider, forbidden }: GetIdentityProviderResponse): string {
@@ -87,7 +99,7 @@ function Registration({ state }: { state: GetIdentityProviderResponse }): ReactN
       <Stack gap="sm">
         <Text size="sm">
           At your provider, register a client with exactly this redirect URI. To provision members with SCIM, give it
-          the SCIM URL, and an API key with the admin role as its token.
+          the SCIM URL, and an API key with the role scim as its token.
         </Text>
         <Copyable label="Redirect URI" text={state.redirectUri} />
         <Copyable label="SCIM URL" text={state.scimUrl} />

@@ -1,3 +1,4 @@
+import { errorOf } from "@granary/errors";
 import {
   Button,
   Checkbox,
@@ -124,6 +125,14 @@ export function ProviderForm({
               .join("\n")}
           />
           <ErrorAlert error={mistake ?? save.error ?? test.error} />
+          {save.error && errorOf(save.error).reason === "SSO_LOCKOUT" && (
+            <Button
+              variant="default"
+              onClick={() => save.mutate({ identityProvider: save.variables?.identityProvider, allowLockout: true })}
+            >
+              Save even if it locks me out
+            </Button>
+          )}
           {test.result && <TestResult result={test.result} />}
           <Group gap="sm">
             <Button type="submit" loading={save.isPending}>
@@ -178,6 +187,12 @@ function AdmissionFields({ stored, preset }: { stored?: IdentityProvider; preset
         label="Trust the provider's email addresses"
         description="For a provider that does not mark them as verified. Users must not be able to choose their own."
         defaultChecked={stored?.trustEmail}
+      />
+      <Checkbox
+        name="trustUnverifiedEmail"
+        label="Trust unverified addresses in these domains"
+        description="For a provider that marks them as unverified, as Okta and authentik may. Whoever can choose their address there could take a colleague's place."
+        defaultChecked={stored?.trustUnverifiedEmail}
       />
     </>
   );

@@ -45,11 +45,29 @@ export function Grants({ grants }: { grants: AccessGrant[] }): ReactNode {
   ));
 }
 
-export function RoleField(): ReactNode {
+interface RoleFieldProps {
+  /** Also offers the role that only an API key can have. */
+  withScim?: boolean;
+  /** The fields that do not apply to that role. */
+  children?: ReactNode;
+}
+
+export function RoleField({ withScim, children }: RoleFieldProps): ReactNode {
+  const [role, setRole] = useState("");
+  const offered = withScim ? [...roles, { value: "scim", label: "scim: only provision members" }] : roles;
   return (
     <>
-      <NativeSelect name="role" label="Role" data={roles} />
-      <Checkbox name="all" label="See all documents" description="Bypasses document permissions. Admins always do." />
+      <NativeSelect name="role" label="Role" data={offered} onChange={({ target }) => setRole(target.value)} />
+      {role !== "scim" && (
+        <>
+          <Checkbox
+            name="all"
+            label="See all documents"
+            description="Bypasses document permissions. Admins always do."
+          />
+          {children}
+        </>
+      )}
     </>
   );
 }

@@ -71,6 +71,7 @@ export function readSettings(form: FormData) {
       .split(/[\s,;@]+/)
       .filter(Boolean),
     trustEmail: form.has("trustEmail"),
+    trustUnverifiedEmail: form.has("trustUnverifiedEmail"),
     defaultRole: fieldValue(form, "defaultRole"),
     issuer: fieldValue(form, "issuer"),
     clientId: fieldValue(form, "clientId"),
