@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
+	"time"
 
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline"
@@ -16,11 +18,18 @@ type Request struct {
 	Tools    []Tool
 	// MaxTokens lowers the limit of [Config]; 0 leaves it unchanged.
 	MaxTokens int
+	// MinTokens is how far that limit may shrink to fit an allowance or a context window. 0 is [Config.MaxTokens].
+	MinTokens int
 	Usage     *Usage // receives the tokens of all attempts; may be nil
 
 	// Mark is the delimiter of the prompt, or "". A reply that begins with it is broken off, because a small model
 	// repeats the prompt until its tokens run out.
 	Mark string
+
+	// Auxiliary marks a simple task on the way to an answer, for which the model may think less.
+	Auxiliary bool
+	// Continues says that the next request will probably begin with these messages, so that caching them pays.
+	Continues bool
 
 	// Once forbids retries, for a caller with a faster fallback.
 	Once bool
@@ -30,6 +39,7 @@ type Request struct {
 	// opening the circuit breaker. It may be nil.
 	IsOwnFault func(error) bool
 
+	tuning
 	window int // the context window in tokens, for an API that can set it
 }
 
@@ -58,6 +68,9 @@ type Reply struct {
 	Refused   bool // the service reports that the model has refused the request
 	Truncated bool // at the limit of tokens
 	Overran   bool // with Truncated: the service ignored that limit, so the client stopped reading
+	MaxTokens int  // that limit
+
+	readingTime time.Duration // see [outcome]
 }
 
 // Output receives a fragment of a reply, with any reasoning in tags. Its error ends the call, and is returned unless
@@ -70,18 +83,44 @@ var ErrStop = errors.New("llm: stopped reading")
 // Complete returns the whole reply, or after an error the text that had arrived. The error is a *[pipeline.Error], a
 // *[breaker.Error] if the model was not called, or the context's error.
 func (c *Client) Complete(ctx context.Context, req Request) (Reply, error) {
-	return c.Stream(ctx, req, func() Output { return nil })
+	return c.Stream(ctx, req, nil)
 }
 
 // Stream is like [Client.Complete], and also passes the text on as it arrives. Each attempt gets a new output.
 func (c *Client) Stream(ctx context.Context, req Request, newOutput func() Output) (Reply, error) {
-	req.MaxTokens = c.OutputLimit(req.MaxTokens)
+	stop := startHeartbeat(ctx)
+	defer stop()
+
+	hadRoom := c.needsRoom.Load()
+	reply, err := c.call(ctx, req, newOutput)
+
+	isUnused := newOutput == nil || strings.TrimSpace(reply.Text) == ""
+	if err != nil || hadRoom || !reply.Truncated || !isUnused {
+		return reply, err
+	}
+
+	// If this reply has shown that the model thinks, a second call has more room. Both share the caller's limit.
+	if req.MaxTokens > 0 {
+		req.MaxTokens = max(req.MaxTokens-reply.MaxTokens-req.EstimateTokens(), 1)
+	}
+	if c.affordableLimit(req) <= c.Config.MaxTokens {
+		return reply, nil
+	}
+	return c.call(ctx, req, newOutput)
+}
+
+// call gets one reply, with the retries that it takes. newOutput may be nil.
+func (c *Client) call(ctx context.Context, req Request, newOutput func() Output) (Reply, error) {
+	req.MaxTokens = c.affordableLimit(req)
+	if newOutput == nil {
+		newOutput = func() Output { return nil }
+	}
 
 	r := &reader{}
 	var got outcome
 	attempt := func(ctx context.Context) (err error) {
 		r = newReader(req, newOutput())
-		got, err = c.negotiateAndSend(ctx, req, r)
+		got, err = c.tuneAndSend(ctx, req, r)
 		return err
 	}
 
@@ -112,13 +151,8 @@ func (c *Client) Stream(ctx context.Context, req Request, newOutput func() Outpu
 		Refused:   got.refused,
 		Truncated: got.truncated || r.truncated,
 		Overran:   r.truncated,
-	}, cmp.Or(r.outputErr, err)
-}
+		MaxTokens: got.maxTokens,
 
-// OutputLimit returns the limit of output tokens that a [Request.MaxTokens] results in.
-func (c *Client) OutputLimit(wanted int) int {
-	if wanted > 0 {
-		return min(wanted, c.Config.MaxTokens)
-	}
-	return c.Config.MaxTokens
+		readingTime: got.readingTime,
+	}, cmp.Or(r.outputErr, err)
 }

@@ -41,7 +41,15 @@ type chatRequest struct {
 	MaxCompletionTokens int              `json:"max_completion_tokens,omitempty"`
 	Temperature         *float64         `json:"temperature,omitempty"`
 	ReasoningEffort     string           `json:"reasoning_effort,omitempty"`
+	CacheOptions        cacheOptions     `json:"prompt_cache_options,omitzero"`
 }
+
+type cacheOptions struct {
+	Mode string `json:"mode"`
+}
+
+// noCaching caches only up to the breakpoints of a request, which has none.
+var noCaching = cacheOptions{Mode: "explicit"}
 
 type streamOptions struct {
 	IncludeUsage bool `json:"include_usage"`
@@ -53,7 +61,16 @@ const defaultTemperature = 0.2
 var (
 	openAIAddress = lazyregexp.New(`(?i)^https://([a-z0-9-]+\.)*(api\.openai\.com|openai\.azure\.com)([:/]|$)`)
 	openAIModel   = lazyregexp.New(`(^|/)(gpt-|o)\d`)
+	// freeCacheModel matches OpenAI's models before GPT-5.6, which have no options for caching.
+	freeCacheModel = lazyregexp.New(`(^|/)(o\d|gpt-([34]|5(\.[0-5])?($|-)))`)
 )
+
+// chargesForCaching reports whether the service may cache prompts unasked, and charge for that.
+func (c Config) chargesForCaching() bool {
+	mayBeOpenAI := openAIModel.MatchString(c.Model) || openAIAddress.MatchString(c.BaseURL) ||
+		azureAddress.MatchString(c.BaseURL)
+	return mayBeOpenAI && !freeCacheModel.MatchString(c.Model)
+}
 
 func encodeChat(c Config, v variant, req Request) any {
 	out := chatRequest{
@@ -61,10 +78,13 @@ func encodeChat(c Config, v variant, req Request) any {
 		Tools:           req.toolDefinitions(),
 		Stream:          v.stream,
 		Temperature:     c.Temperature,
-		ReasoningEffort: c.ReasoningEffort,
+		ReasoningEffort: req.effort(c),
 	}
 	for _, m := range req.Messages {
 		out.Messages = append(out.Messages, chatMessage(m))
+	}
+	if req.cacheControl {
+		out.CacheOptions = noCaching
 	}
 	if v.streamUsage {
 		out.StreamOptions = &streamOptions{IncludeUsage: true}
@@ -79,9 +99,9 @@ func encodeChat(c Config, v variant, req Request) any {
 	}
 
 	if v.maxCompletionTokens {
-		out.MaxCompletionTokens = req.MaxTokens
+		out.MaxCompletionTokens = req.maxTokens
 	} else {
-		out.MaxTokens = req.MaxTokens
+		out.MaxTokens = req.maxTokens
 	}
 
 	// Gemini accepts a low temperature, but Google warns that the model may then loop.
@@ -119,11 +139,16 @@ type completion struct {
 		FinishReason string `json:"finish_reason"`
 	} `json:"choices"`
 	Usage struct {
-		Input  int `json:"prompt_tokens"`
-		Output int `json:"completion_tokens"`
-		Total  int `json:"total_tokens"`
+		Input   int           `json:"prompt_tokens"`
+		Output  int           `json:"completion_tokens"`
+		Total   int           `json:"total_tokens"`
+		Details outputDetails `json:"completion_tokens_details"`
 	} `json:"usage"`
 	Error json.RawMessage `json:"error"`
+}
+
+type outputDetails struct {
+	Reasoning int `json:"reasoning_tokens"`
 }
 
 type part struct {
@@ -173,6 +198,7 @@ func decodeChat(s *stream, event []byte) error {
 		s.input = c.Usage.Input
 		// Gemini bills its thinking as output, but reports it only in the total.
 		s.output = max(c.Usage.Output, c.Usage.Total-c.Usage.Input)
+		s.thought = c.Usage.Details.Reasoning > 0 || s.output > c.Usage.Output
 	}
 	if len(c.Choices) == 0 {
 		return nil

@@ -22,6 +22,10 @@ type Client struct {
 	ollama          *ollama
 	// Whether the model needs the Responses API for requests with tools, and for those without.
 	toolsNeedResponses, textNeedsResponses atomic.Bool
+
+	thinks    atomic.Bool // a reply has had thoughts
+	needsRoom atomic.Bool // the model probably thinks
+	refused   atomic.Pointer[refusedTuning]
 }
 
 // New checks the configuration; it does not call the service.
@@ -51,6 +55,7 @@ func New(config Config) (*Client, error) {
 		responses:   newResponsesAPI(client),
 		ollama:      newOllama(client),
 	}
+	c.needsRoom.Store(config.mayThink())
 
 	// A tenant's model gets no probe, which would call an address of the tenant's choice for as long as that fails.
 	if config.TenantTransport != nil {

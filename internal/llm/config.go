@@ -34,19 +34,15 @@ var defaultURLs = map[Provider]string{
 
 // Defaults of [Config].
 const (
-	DefaultTimeout     = 5 * time.Minute
-	DefaultIdleTimeout = time.Minute
-	DefaultMaxTokens   = 2048
+	// DefaultMaxTokens is for a model that does not think. Nearly all models accept it, and it soon stops one that loops.
+	DefaultMaxTokens = 2048
 
-	DefaultRewriteTimeout = 5 * time.Second
-
-	DefaultResearchSteps   = 12
-	DefaultResearchTokens  = 100_000
-	DefaultResearchTimeout = 2 * time.Minute
+	DefaultResearchSteps  = 12
+	DefaultResearchTokens = 100_000
 )
 
 // DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama often runs on a CPU,
-// which may not read a longer prompt within the idle timeout.
+// which needs minutes even for this.
 func DefaultMaxPrompt(p Provider) int {
 	if p == Ollama {
 		return 8 << 10
@@ -79,7 +75,7 @@ type Config struct {
 	APIKey      service.Key
 	Timeout     time.Duration // total time limit of an answer
 	IdleTimeout time.Duration // idle timeout, including the time to the first token
-	MaxTokens   int           // maximum answer length
+	MaxTokens   int           // output tokens of a call; the default grows for a model that thinks
 	MaxPrompt   int           // maximum bytes of passages, history, style and question
 	MaxImages   int           // figures that the model gets as images with a question
 	Breakers    *breaker.Set  // nil disables the circuit breaker
@@ -104,6 +100,10 @@ type Config struct {
 	ResearchSteps   int // tool calls, including the first search
 	ResearchTokens  int
 	ResearchTimeout time.Duration
+
+	isLocal      bool
+	retryTime    time.Duration // within which a call is retried
+	mayRaiseRoom bool          // MaxTokens is the default
 }
 
 // complete validates c, applies defaults, and removes a trailing slash or endpoint from its URL.
@@ -112,12 +112,9 @@ func (c Config) complete() (Config, error) {
 		return c, fmt.Errorf("unknown provider %q; use %s or %s", c.Provider, OpenAI, Ollama)
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
-	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
-	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
-	c.RewriteTimeout = cmp.Or(c.RewriteTimeout, DefaultRewriteTimeout)
 	c.ResearchSteps = cmp.Or(c.ResearchSteps, DefaultResearchSteps)
 	c.ResearchTokens = cmp.Or(c.ResearchTokens, DefaultResearchTokens)
-	c.ResearchTimeout = cmp.Or(c.ResearchTimeout, DefaultResearchTimeout)
+	c.mayRaiseRoom = c.MaxTokens == 0
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
 	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt(c.Provider))
 	c.FirstRetryDelay = cmp.Or(c.FirstRetryDelay, firstRetryDelay)
@@ -164,6 +161,9 @@ func (c Config) complete() (Config, error) {
 	if c.Provider == Ollama && u.Port() == ollamaPort && strings.Trim(u.Path, "/") == "" {
 		c.BaseURL += "/v1"
 	}
+
+	c.isLocal = c.runsLocally(u.Hostname())
+	c.defaultTimeouts()
 	return c, nil
 }
 

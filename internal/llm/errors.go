@@ -22,9 +22,6 @@ func (e ReplyError) Error() string { return "the language model " + string(e) }
 // ErrOutOfTokens means that a reply reached its limit before it was of use.
 const ErrOutOfTokens ReplyError = "ran out of output tokens"
 
-// ErrIdleTimeout cancels a request whose response has stalled.
-var ErrIdleTimeout = fmt.Errorf("the LLM stream hit the idle timeout: %w", context.DeadlineExceeded)
-
 // ExceedsContext reports whether the service rejected a prompt as too long.
 func ExceedsContext(err error) bool {
 	status, ok := errors.AsType[*service.StatusError](err)

@@ -103,9 +103,12 @@ func (c *Client) negotiateVariant(ctx context.Context, to *api, req Request, r *
 
 		began := time.Now()
 		got, err := c.send(ctx, to, body, r)
+		got.maxTokens = req.maxTokens
 		if got.accepted {
+			c.noteThinking(got, r.text.String())
+
 			images, imageBytes := req.imageSizes()
-			call := usageOf(got, estimateTokens(len(body)-imageBytes)+images, r.read, req.MaxTokens)
+			call := usageOf(got, estimateTokens(len(body)-imageBytes)+images, r.read, req.maxTokens)
 			req.Usage.add(call)
 			if c.Config.OnCall != nil {
 				c.Config.OnCall(ctx, began, call)

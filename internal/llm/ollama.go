@@ -47,6 +47,7 @@ func (c *Client) sendToOllama(ctx context.Context, req Request, r *reader) (outc
 	var nativeErr error
 	if time.Now().Unix() >= o.missingUntil.Load() {
 		req.window = max(contextWindow(c.Config, req), o.loadedWindow(ctx))
+		req.maxTokens = min(req.maxTokens, outputRoom(c.Config, req))
 
 		var got outcome
 		got, nativeErr = c.negotiateVariant(ctx, &o.api, req, r)
@@ -63,6 +64,7 @@ func (c *Client) sendToOllama(ctx context.Context, req Request, r *reader) (outc
 			c.service.Settings)
 	}
 
+	req.maxTokens = min(req.maxTokens, c.Config.MaxTokens) // the window may have no room for more
 	got, err := c.sendToOpenAI(ctx, req, r)
 	if err == nil && nativeErr != nil {
 		o.missingUntil.Store(time.Now().Add(nativeRetryInterval).Unix())
@@ -125,10 +127,10 @@ func encodeOllama(c Config, v variant, req Request) any {
 		Model:  c.Model,
 		Tools:  req.toolDefinitions(),
 		Stream: v.stream,
-		Think:  thinkLevels[c.ReasoningEffort],
+		Think:  thinkLevels[req.effort(c)],
 		Options: map[string]any{
 			"num_ctx":     req.window,
-			"num_predict": req.MaxTokens,
+			"num_predict": req.maxTokens,
 			"temperature": cmp.Or(c.Temperature, new(defaultTemperature)),
 		},
 	}
@@ -169,11 +171,12 @@ type ollamaEvent struct {
 		Thinking  json.RawMessage `json:"thinking"`
 		ToolCalls []toolCallDelta `json:"tool_calls"`
 	} `json:"message"`
-	Done       *bool  `json:"done"`
-	DoneReason string `json:"done_reason"`
-	Input      int    `json:"prompt_eval_count"`
-	Output     int    `json:"eval_count"`
-	Error      string `json:"error"`
+	Done        *bool         `json:"done"`
+	DoneReason  string        `json:"done_reason"`
+	Input       int           `json:"prompt_eval_count"`
+	Output      int           `json:"eval_count"`
+	ReadingTime time.Duration `json:"prompt_eval_duration"`
+	Error       string        `json:"error"`
 }
 
 func decodeOllama(s *stream, event []byte) error {
@@ -191,6 +194,7 @@ func decodeOllama(s *stream, event []byte) error {
 	if *e.Done {
 		s.finish = cmp.Or(e.DoneReason, "stop")
 		s.input, s.output = e.Input, e.Output
+		s.readingTime = e.ReadingTime
 	}
 
 	s.reasoning.add(part{Reasoning: e.Message.Thinking}, s.reader.maxBytes)

@@ -30,6 +30,13 @@ func contextWindow(c Config, req Request) int {
 	return (tokens + defaultWindow - 1) / defaultWindow * defaultWindow
 }
 
+// outputRoom returns how many tokens the model may write. Thinking gets what is free in the window, and does not enlarge
+// it, because that takes memory and a reload.
+func outputRoom(c Config, req Request) int {
+	const margin = 256 // for the chat template, and the error of the estimate
+	return max(req.window-req.countTokens()-margin, c.MaxTokens)
+}
+
 // fitsUnknownWindow reports whether a request fits a window that cannot be set. An operator who has raised the limit
 // of the prompt is taken to have raised the window in proportion.
 func fitsUnknownWindow(c Config, req Request) bool {

@@ -29,6 +29,7 @@ type responsesRequest struct {
 	MaxOutputTokens int               `json:"max_output_tokens"`
 	Temperature     *float64          `json:"temperature,omitempty"`
 	Reasoning       map[string]string `json:"reasoning,omitempty"`
+	CacheOptions    cacheOptions      `json:"prompt_cache_options,omitzero"`
 }
 
 type functionTool struct {
@@ -44,7 +45,7 @@ func encodeResponses(c Config, v variant, req Request) any {
 	out := responsesRequest{
 		Model:           c.Model,
 		Stream:          v.stream,
-		MaxOutputTokens: max(req.MaxTokens, minOutputTokens),
+		MaxOutputTokens: max(req.maxTokens, minOutputTokens),
 		Temperature:     c.Temperature,
 
 		// By default the service stores the passages, where an erasure cannot reach them. Without that state,
@@ -52,8 +53,11 @@ func encodeResponses(c Config, v variant, req Request) any {
 		Store:   false,
 		Include: []string{"reasoning.encrypted_content"},
 	}
-	if c.ReasoningEffort != "" {
-		out.Reasoning = map[string]string{"effort": c.ReasoningEffort}
+	if effort := req.effort(c); effort != "" {
+		out.Reasoning = map[string]string{"effort": effort}
+	}
+	if req.cacheControl {
+		out.CacheOptions = noCaching
 	}
 
 	for _, t := range req.Tools {
@@ -153,8 +157,9 @@ type response struct {
 	} `json:"incomplete_details"`
 	Error streamError `json:"error"`
 	Usage struct {
-		Input  int `json:"input_tokens"`
-		Output int `json:"output_tokens"`
+		Input   int           `json:"input_tokens"`
+		Output  int           `json:"output_tokens"`
+		Details outputDetails `json:"output_tokens_details"`
 	} `json:"usage"`
 }
 
@@ -230,6 +235,7 @@ func (s *stream) addItem(data json.RawMessage) error {
 func (s *stream) finishResponse(r response) error {
 	s.model = r.Model
 	s.input, s.output = r.Usage.Input, r.Usage.Output
+	s.thought = r.Usage.Details.Reasoning > 0
 
 	switch {
 	case r.Status == "completed":

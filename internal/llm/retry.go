@@ -37,7 +37,7 @@ func (c *Client) retry(
 	guarded := c.breaker.WithRules(rules)
 
 	// To the caller, the retries are part of the wait for the first token.
-	deadline := time.Now().Add(min(c.Config.IdleTimeout, c.Config.Timeout))
+	deadline := time.Now().Add(min(c.Config.retryTime, c.Config.Timeout))
 	if callers, ok := ctx.Deadline(); ok && callers.Before(deadline) {
 		deadline = callers
 	}

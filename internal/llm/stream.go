@@ -28,7 +28,10 @@ type outcome struct {
 	finish        string // finish reason
 	model         string
 	input, output int
-	refused       bool // the model refused to answer
+	thought       bool          // the service reports that the model has thought
+	readingTime   time.Duration // of the prompt, if the service reports it
+	maxTokens     int           // as sent
+	refused       bool          // the model refused to answer
 	truncated     bool
 	calls         toolCalls
 	reasoning     Reasoning // some services want it back with the tool calls
@@ -56,7 +59,7 @@ var (
 
 // send sends one request and reads the answer.
 func (c *Client) send(parent context.Context, to *api, body []byte, r *reader) (outcome, error) {
-	ctx, cancel := context.WithTimeout(parent, c.Config.Timeout)
+	ctx, cancel := context.WithTimeoutCause(parent, c.Config.Timeout, errTotalTimeout)
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -65,7 +68,8 @@ func (c *Client) send(parent context.Context, to *api, body []byte, r *reader) (
 
 	resp, err := to.client.Send(parent, ctx, body)
 	if err != nil {
-		return outcome{accepted: ctx.Err() != nil}, err // a service works on a request that is abandoned
+		// A service works on a request that is abandoned.
+		return outcome{accepted: ctx.Err() != nil}, c.adviseOnTimeout(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 
@@ -81,7 +85,7 @@ func (c *Client) send(parent context.Context, to *api, body []byte, r *reader) (
 
 	switch {
 	case s.broken != nil && s.finish == "":
-		return s.outcome, c.service.TransportError(parent, ctx, s.broken)
+		return s.outcome, c.adviseOnTimeout(c.service.TransportError(parent, ctx, s.broken))
 	case err != nil && !errors.Is(err, ErrStop):
 		return s.outcome, err
 	case s.isEmpty():

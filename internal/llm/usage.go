@@ -1,5 +1,7 @@
 package llm
 
+import "math"
+
 // Usage counts the tokens of all calls for one answer.
 type Usage struct {
 	Input, Output int64
@@ -38,4 +40,12 @@ func (u *Usage) add(call Usage) {
 // Allows reports whether so many more tokens stay within the allowance.
 func (u *Usage) Allows(tokens int) bool {
 	return u.Allowance == 0 || u.Input+u.Output+int64(tokens) <= u.Allowance
+}
+
+// Left returns the rest of the allowance, which may be negative.
+func (u *Usage) Left() int {
+	if u.Allowance == 0 {
+		return math.MaxInt32
+	}
+	return int(min(u.Allowance-u.Input-u.Output, math.MaxInt32))
 }

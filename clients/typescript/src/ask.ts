@@ -82,7 +82,8 @@ export class AnswerStream implements AsyncIterable<Statement> {
       retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
     };
     this.answer = { question, text: "", statements: [], sources: [], hits: [], steps: [] };
-    this.statements = this.receive(request, signal);
+    // Progress keeps the stream alive while a slow model reads.
+    this.statements = this.receive({ ...request, progress: true }, signal);
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Statement> {
@@ -139,7 +140,7 @@ export class AnswerStream implements AsyncIterable<Statement> {
     for (let failures = 0, left = budgetMs; ; failures++) {
       try {
         for await (const message of this.granary.service(AskService).ask(request, { signal, timeoutMs: 0 })) {
-          begun = true;
+          begun ||= message.item.case !== undefined;
           yield message;
         }
         return;

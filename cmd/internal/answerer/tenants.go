@@ -1,6 +1,7 @@
 package answerer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -170,6 +171,8 @@ func (t *Tenants) Test(ctx context.Context, own *nodev1.TenantLlm) (*v1.TestLlmR
 	if config.MaxImages > 0 {
 		checks++
 	}
+
+	config.Timeout = cmp.Or(config.Timeout, time.Minute)
 
 	// The LLM must time out before the caller does, so that there is a result to show. The checks share most of
 	// the time.

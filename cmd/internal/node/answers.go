@@ -26,10 +26,10 @@ type AnswersConfig struct {
 	// APIKeyFile holds the key; else the environment variable GRANARY_ANSWERS_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
 	// Timeout bounds a whole answer, and IdleTimeout a pause in the stream, including the wait for the first
-	// token. Defaults 5m and 1m.
+	// token. Defaults 5m and 1m, for a local model 1h and 30m.
 	Timeout     time.Duration `yaml:"timeout"`
 	IdleTimeout time.Duration `yaml:"idle_timeout"`
-	// MaxTokens is the longest answer. Default 2048.
+	// MaxTokens limits the output of each call. Default 2048, for a model that thinks 16384.
 	MaxTokens int `yaml:"max_tokens"`
 	// Temperature is from 0 to 2. Default: 0.2, or the model's own where it needs that.
 	Temperature *float64 `yaml:"temperature"`
@@ -42,9 +42,10 @@ type AnswersConfig struct {
 	MaxImages int `yaml:"max_images"`
 	// Rewrite says what turns follow-ups into standalone queries: model (the default) or rules.
 	Rewrite string `yaml:"rewrite"`
-	// RewriteTimeout is how long the model may take for that before the rules take over. Default 5s.
+	// RewriteTimeout is how long the model may take for that before the rules take over. Default 20s, for a local
+	// model 3m.
 	RewriteTimeout time.Duration `yaml:"rewrite_timeout"`
-	// The limits of research mode for one question. Defaults 12, 100,000 and 2m.
+	// The limits of research mode for one question. Defaults 12, 100,000 and 2m, for a local model 30m.
 	ResearchSteps   int           `yaml:"research_steps"`
 	ResearchTokens  int           `yaml:"research_tokens"`
 	ResearchTimeout time.Duration `yaml:"research_timeout"`
@@ -65,17 +66,13 @@ const (
 // answerWait is how long a question waits for a free slot.
 const answerWait = 10 * time.Second
 
+// defaultAnswers leaves the timeouts and max_tokens unset. Their defaults depend on the model, which may be a tenant's.
 func (c *Completed) defaultAnswers() {
 	a := &c.Answers
-	a.Timeout = cmp.Or(a.Timeout, llm.DefaultTimeout)
-	a.IdleTimeout = cmp.Or(a.IdleTimeout, llm.DefaultIdleTimeout)
-	a.MaxTokens = cmp.Or(a.MaxTokens, llm.DefaultMaxTokens)
 	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, llm.DefaultMaxPrompt(llm.Provider(a.Provider)))
 	a.Rewrite = cmp.Or(a.Rewrite, rewriteByModel)
-	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, llm.DefaultRewriteTimeout)
 	a.ResearchSteps = cmp.Or(a.ResearchSteps, llm.DefaultResearchSteps)
 	a.ResearchTokens = cmp.Or(a.ResearchTokens, llm.DefaultResearchTokens)
-	a.ResearchTimeout = cmp.Or(a.ResearchTimeout, llm.DefaultResearchTimeout)
 	a.Concurrency = cmp.Or(a.Concurrency, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }
@@ -149,7 +146,7 @@ func (n *Node) openLLMs(context.Context) error {
 	if !n.cfg.Answers.ForbidTenantLLMs {
 		// The guard is that of connectors, but a model may take longer to respond than a source.
 		guard := n.cfg.fetchConfig()
-		guard.Timeout = n.cfg.Answers.Timeout
+		guard.Timeout = cmp.Or(n.cfg.Answers.Timeout, llm.LongestDefaultTimeout)
 
 		n.llms.tenants = answerer.NewTenants(config, fetch.New(guard), n.billing.Record)
 		n.push("language models of tenants", func(context.Context) error {

@@ -23,9 +23,9 @@ const (
 )
 
 const (
-	errNoToolCall     llm.ReplyError = "made no tool call"
-	errNoQueries      llm.ReplyError = "wrote no usable query"
-	errRewritesPaused llm.ReplyError = "was too slow for the last rewrites"
+	errNoToolCall llm.ReplyError = "made no tool call"
+	errNoQueries  llm.ReplyError = "wrote no usable query"
+	errPaused     llm.ReplyError = "was too slow for that the last time"
 )
 
 // reportFallback logs a fallback, and returns it for the answer.

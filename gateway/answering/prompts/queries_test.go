@@ -52,7 +52,7 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 	const byRules = "When does the canteen open? And on Sundays?"
 	q := conversation("When does the canteen open?", "And on Sundays?")
 	s := llmtest.Start(t, "")
-	w := writer(t, s, func(c *llm.Config) { c.RewriteTimeout = time.Hour })
+	w := writer(t, s, func(c *llm.Config) { c.RewriteTimeout, c.MaxTokens = time.Hour, llm.DefaultMaxTokens })
 	for output, want := range map[string][]string{
 		`["canteen hours on Sundays"]`:                     {"canteen hours on Sundays", byRules},
 		"```json\n{\"queries\": [\"a\", \"\", \"A!\"]}```": {"a", byRules},
@@ -84,12 +84,12 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 		llmtest.Begin(w)
 		llmtest.Event(w, `{"choices":[{"delta":{},"finish_reason":"length"}]}`)
 	})
-	for range maxSlowRewrites + 2 {
+	for range maxSlowCalls + 2 {
 		if plan := w.Plan(t.Context(), q); !slices.Equal(plan.Queries, []string{byRules}) {
 			t.Errorf("out of tokens: %q", plan.Queries)
 		}
 	}
-	if got := len(s.Requests()) - calls; got != maxSlowRewrites {
+	if got := len(s.Requests()) - calls; got != maxSlowCalls {
 		t.Errorf("%d calls of a model that runs out of tokens", got)
 	}
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -68,7 +69,7 @@ func TestL3_AnAnswerThatBreaksOffNamesTheCause(t *testing.T) {
 	} {
 		s := llmtest.Start(t, "")
 		s.SetHandler(c.serve)
-		w := writer(t, s)
+		w := writer(t, s, func(c *llm.Config) { c.MaxTokens = llm.DefaultMaxTokens })
 		got, _, err := write(t.Context(), w, hours)
 		if err == nil || !strings.Contains(err.Error(), c.says) || got != "" || len(s.Requests()) != 1 ||
 			(breakerOf(w).State().Failures > 0) != c.outage {

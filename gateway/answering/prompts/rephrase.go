@@ -25,7 +25,6 @@ A search for the last question found no answer, or only a part of it. The docume
 - Reply with a JSON object and nothing else: {"queries": ["...", "..."], "refusal": "..."}`
 
 const (
-	rephraseTimeouts     = 4 // its time limit, in those of a rewrite
 	maxRefusalBytes      = 300
 	maxDocumentLanguages = 3
 )
@@ -51,14 +50,10 @@ type FirstAttempt struct {
 func (w *Writer) WritesQueries() bool { return !w.config.RulesOnly }
 
 // Rephrase asks the model for other queries than those that were tried.
-func (w *Writer) Rephrase(parent context.Context, q Question, first FirstAttempt) Rephrased {
+func (w *Writer) Rephrase(ctx context.Context, q Question, first FirstAttempt) Rephrased {
 	if q.Usage != nil && !q.Usage.Allows(1) {
 		return Rephrased{}
 	}
-
-	// A rewrite delays an answer, but this call only delays a refusal, so a slow model gets more time.
-	ctx, cancel := context.WithTimeout(parent, rephraseTimeouts*w.config.RewriteTimeout)
-	defer cancel()
 
 	conversation := w.conversationOf(q)
 	if first.Incomplete != "" {
@@ -68,7 +63,7 @@ func (w *Writer) Rephrase(parent context.Context, q Question, first FirstAttempt
 		codes := strings.Join(languages[:min(len(languages), maxDocumentLanguages)], ", ")
 		conversation = "Language of the documents: " + answercheck.SanitizeLine(codes, maxQueryBytes) + "\n" + conversation
 	}
-	reply, _, err := w.askBriefly(ctx, llm.NewMessages(rephraseRules, conversation), w.config.MaxTokens, q.Usage)
+	reply, _, err := w.askBriefly(ctx, w.rephraseCall(), llm.NewMessages(rephraseRules, conversation), q.Usage)
 
 	// What the model has named as missing may use terms that it has learned from the passages.
 	queries := parseQueries(reply)
@@ -79,8 +74,8 @@ func (w *Writer) Rephrase(parent context.Context, q Question, first FirstAttempt
 		return slices.ContainsFunc(first.Queries, func(t string) bool { return queryKey(t) == queryKey(query) })
 	})
 	out := Rephrased{Queries: distinctQueries(q.Text, queries), Refusal: parseRefusal(reply)}
-	if err != nil && len(out.Queries) == 0 && parent.Err() == nil {
-		out.Fallback = w.reportFallback(parent, noSecondSearch, err)
+	if err != nil && len(out.Queries) == 0 && ctx.Err() == nil {
+		out.Fallback = w.reportFallback(ctx, noSecondSearch, err)
 	}
 	return out
 }

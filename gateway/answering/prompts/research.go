@@ -154,6 +154,7 @@ func (r *research) callTools(ctx context.Context) error {
 			break
 		}
 		req.Messages = t.messages
+		req.Continues = t.results[0].detail == detailWhole // once it is full, each round changes earlier messages
 		text, got := r.ask(ctx, req)
 		calls := got.ToolCalls
 		if r.lacksTools(r.Cause) {
@@ -280,19 +281,19 @@ func (r *research) askForQueries(ctx context.Context) error {
 
 // ask calls the model and returns its text without reasoning. It sets Limit instead if the call fails, or could exceed the tokens.
 func (r *research) ask(ctx context.Context, req llm.Request) (text string, got llm.Reply) {
-	maxTokens := r.config.MaxTokens
-	used, most := r.q.Usage, req.EstimateTokens()+maxTokens
-	isAffordable := func() bool {
-		return used.Allows(most) && used.Input+used.Output+int64(most) <= int64(r.config.ResearchTokens)
-	}
-	if !isAffordable() {
+	used, input := r.q.Usage, req.EstimateTokens()
+	outputLeft := func() int { return min(used.Left(), r.config.ResearchTokens-int(used.Input+used.Output)) - input }
+
+	// A high limit is room for thinking, which a round seldom fills. So it shrinks to what is left.
+	req.MaxTokens = outputLeft()
+	if req.MaxTokens < min(r.config.MaxTokens, llm.DefaultMaxTokens) {
 		r.Limit = LimitTokens
 		return "", got
 	}
 
 	req.Mark, req.Usage = r.mark, used
 	req.IsOwnFault = func(err error) bool { return ctx.Err() != nil || r.lacksTools(err) }
-	req.CanRepeat = func(error) bool { return isAffordable() }
+	req.CanRepeat = func(error) bool { return r.model.OutputLimit(req.MaxTokens) <= outputLeft() }
 	got, r.Cause = r.model.Complete(ctx, req)
 	if r.Cause != nil {
 		r.Limit = LimitModel

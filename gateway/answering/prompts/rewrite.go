@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/internal/answercheck"
@@ -29,14 +27,7 @@ const rewriteRules = `You write queries for a search engine. Do not answer the q
   - "page": the number of the page or slide that it asks about.
   - "from" and "to": the first and the last day as YYYY-MM-DD, if it asks about what was written or happened on certain days. Today is %s.`
 
-// Limits of rewriting.
-const (
-	rewriteTokens       = 512 // leaves room for brief reasoning
-	rewriteHistoryBytes = 3 << 10
-	// After maxSlowRewrites consecutive rewrites have run out of time or tokens, the model is not asked for rewritePause.
-	maxSlowRewrites = 3
-	rewritePause    = 10 * time.Minute
-)
+const rewriteHistoryBytes = 3 << 10
 
 // Plan lists what to search for in addition to a question.
 type Plan struct {
@@ -84,18 +75,9 @@ func (w *Writer) Plan(ctx context.Context, q Question) Plan {
 
 // rewrite returns a reply of the model with a query or an intent, or an error. It does not retry, because the
 // rules are faster.
-func (w *Writer) rewrite(parent context.Context, q Question) (string, error) {
-	if w.slowRewrites.paused() {
-		return "", errRewritesPaused
-	}
-	ctx, cancel := context.WithTimeout(parent, w.config.RewriteTimeout)
-	defer cancel()
-
+func (w *Writer) rewrite(ctx context.Context, q Question) (string, error) {
 	messages := llm.NewMessages(fmt.Sprintf(rewriteRules, q.today()), w.conversationOf(q))
-	reply, truncated, err := w.askBriefly(ctx, messages, min(rewriteTokens, w.config.MaxTokens), q.Usage)
-	if parent.Err() == nil {
-		w.slowRewrites.record(ctx.Err() != nil || truncated)
-	}
+	reply, truncated, err := w.askBriefly(ctx, w.rewriteCall(), messages, q.Usage)
 
 	// The queries may have arrived before an error.
 	_, hasIntent := parseIntent(reply, q.Today)
@@ -116,17 +98,6 @@ func (w *Writer) conversationOf(q Question) string {
 	return strings.TrimSpace(history + "\nLast question: " + answercheck.SanitizeLine(q.Text, maxTurnBytes))
 }
 
-// askBriefly calls the model once, and returns what it wrote, also before an error.
-func (w *Writer) askBriefly(
-	ctx context.Context,
-	messages []llm.Message,
-	maxTokens int,
-	used *llm.Usage,
-) (reply string, truncated bool, err error) {
-	got, err := w.model.Complete(ctx, llm.Request{Messages: messages, MaxTokens: maxTokens, Usage: used, Once: true})
-	return got.Text, got.Truncated, err
-}
-
 var arrayStart = lazyregexp.New(`\[\s*"`)
 
 // parseQueries returns the first JSON array of strings in a reply.
@@ -140,26 +111,4 @@ func parseQueries(text string) []string {
 		queries[i] = answercheck.SanitizeLine(query, maxQueryBytes)
 	}
 	return slices.DeleteFunc(queries, func(query string) bool { return queryKey(query) == "" })
-}
-
-// slowStreak counts consecutive slow rewrites, so that a slow model does not delay every follow-up in vain.
-type slowStreak struct {
-	mu    sync.Mutex
-	count int
-	last  time.Time
-}
-
-func (s *slowStreak) record(slow bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.count, s.last = s.count+1, time.Now()
-	if !slow {
-		s.count = 0
-	}
-}
-
-func (s *slowStreak) paused() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.count >= maxSlowRewrites && time.Since(s.last) < rewritePause
 }

@@ -20,13 +20,8 @@ const sqlRules = `You write one SQL query that answers a question from all rows 
 - Otherwise reply with the query and nothing else.
 `
 
-// Limits of writing a query.
-const (
-	sqlTokens  = 1024
-	sqlTimeout = 20 * time.Second
-	// maxFailureBytes is for a failed query with its error.
-	maxFailureBytes = 4 << 10
-)
+// maxFailureBytes is for a failed query with its error.
+const maxFailureBytes = 4 << 10
 
 const (
 	noTableQuery = "No query was run over the tables"
@@ -48,12 +43,10 @@ type SQL struct {
 }
 
 // WriteSQL asks the model for a query that answers a question.
-func (w *Writer) WriteSQL(parent context.Context, q Question, req SQLRequest) SQL {
+func (w *Writer) WriteSQL(ctx context.Context, q Question, req SQLRequest) SQL {
 	if w.config.RulesOnly {
 		return SQL{}
 	}
-	ctx, cancel := context.WithTimeout(parent, sqlTimeout)
-	defer cancel()
 
 	prompt := answercheck.Sanitize(req.Tables) + "\nToday is " + q.Today.Format(time.DateOnly) + ".\n" +
 		recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt/4)) +
@@ -63,11 +56,11 @@ func (w *Writer) WriteSQL(parent context.Context, q Question, req SQLRequest) SQ
 	}
 	messages := llm.NewMessages(sqlRules+tools.SQLRules, prompt)
 
-	reply, isTruncated, err := w.askBriefly(ctx, messages, sqlTokens, q.Usage)
+	reply, isTruncated, err := w.askBriefly(ctx, w.sqlCall(), messages, q.Usage)
 
 	out, isValid := parseSQL(answercheck.Unescape(reply))
 	switch {
-	case parent.Err() != nil:
+	case ctx.Err() != nil:
 		return SQL{}
 	case err != nil:
 	case isTruncated: // the start of a query may be valid, and mean something else
@@ -77,7 +70,7 @@ func (w *Writer) WriteSQL(parent context.Context, q Question, req SQLRequest) SQ
 	default:
 		return out
 	}
-	return SQL{Fallback: w.reportFallback(parent, noTableQuery, err)}
+	return SQL{Fallback: w.reportFallback(ctx, noTableQuery, err)}
 }
 
 var (

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/internal/answercheck"
@@ -16,12 +17,16 @@ type Writer struct {
 	model  *llm.Client
 	config *llm.Config // the model's
 
-	style        atomic.Int32 // how the model marks its reasoning
-	slowRewrites slowStreak
+	style atomic.Int32 // how the model marks its reasoning
+
+	slowRewrites, slowRephrasings, slowSQL slowStreak
 }
 
 // New returns a writer that asks model.
 func New(model *llm.Client) *Writer { return &Writer{model: model, config: &model.Config} }
+
+// Timeout returns the time limit of one call.
+func (w *Writer) Timeout() time.Duration { return w.config.Timeout }
 
 // End describes how an answer ended.
 type End struct {
@@ -175,7 +180,7 @@ func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit 
 	case err != nil:
 		return End{}, err
 	case isTruncated && r.Emitted == 0 && !r.Refused:
-		return End{}, w.model.OutOfTokensError(w.model.OutputLimit(q.MaxTokens))
+		return End{}, w.model.OutOfTokensError(reply.MaxTokens)
 	}
 	return End{
 		Refused:   r.Refused || r.Partial && r.Cited == 0 || reply.Refused && r.Emitted == 0,

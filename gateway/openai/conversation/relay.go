@@ -181,15 +181,20 @@ func (r *Relay) Statements(each func(*v1.AnswerStatement), found func(*v1.AskRes
 
 // next waits for a message, and keeps the stream alive meanwhile. It fails once a write has failed.
 func (r *Relay) next() (*v1.AskResponse, error) {
+	quiet := time.NewTicker(heartbeat)
+	defer quiet.Stop()
+
 	for r.writeErr == nil {
 		select {
-		case <-time.After(heartbeat):
+		case <-quiet.C:
 			r.Write(": the answer is being written\n\n")
 		case i, ok := <-r.items:
 			if !ok {
 				return nil, r.ctx.Err()
 			}
-			return i.message, i.err
+			if i.err != nil || i.message.GetItem() != nil { // the client gets nothing of mere progress
+				return i.message, i.err
+			}
 		}
 	}
 	return nil, r.writeErr

@@ -75,7 +75,7 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 		return s.answer(ctx, llm, req, assistants, run, send)
 	}
 	if req.GetBackground() {
-		return s.respondInBackground(ctx, req, send, respond)
+		return s.respondInBackground(ctx, req, backgroundTime(llm), send, respond)
 	}
 	return respond(ctx, nil, send)
 }

@@ -35,6 +35,7 @@ type respondFunc func(ctx context.Context, run *backgroundRun, send func(*v1.Ask
 func (s answers) respondInBackground(
 	ctx context.Context,
 	req *v1.AskRequest,
+	limit time.Duration,
 	send func(*v1.AskResponse) error,
 	respond respondFunc,
 ) error {
@@ -44,7 +45,7 @@ func (s answers) respondInBackground(
 	}
 	defer release()
 
-	detached, cancel := s.detach(ctx)
+	detached, cancel := s.detach(ctx, limit)
 	defer cancel(nil)
 
 	// The question is saved before it waits in the queue, so that a reload finds it there too. A node of an earlier
@@ -84,11 +85,16 @@ func (s answers) respondInBackground(
 	return run.deliveryErr()
 }
 
-// detach returns a context with the values of ctx, which ends with the server or after the longest time of an answer.
-func (s answers) detach(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+// backgroundTime returns the longest time of a background answer. A slow LLM may answer again after a second search.
+func backgroundTime(llm chosenLLM) time.Duration {
+	return max(chathistory.MaxAnswerTime, 2*llm.Timeout())
+}
+
+// detach returns a context with the values of ctx, which ends with the server or after limit.
+func (s answers) detach(ctx context.Context, limit time.Duration) (context.Context, context.CancelCauseFunc) {
 	detached, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stopOnShutdown := context.AfterFunc(s.cfg.Lifetime, func() { cancel(context.Cause(s.cfg.Lifetime)) })
-	timeout := time.AfterFunc(chathistory.MaxAnswerTime, func() { cancel(context.DeadlineExceeded) })
+	timeout := time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })
 
 	return detached, func(cause error) {
 		stopOnShutdown()

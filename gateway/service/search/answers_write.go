@@ -35,6 +35,10 @@ func (s answers) answer(
 		return err
 	}
 
+	if req.GetProgress() {
+		ctx, send = repeatProgress(ctx, req.GetQuestion(), send)
+	}
+
 	began := time.Now()
 	job := &answering.Job{
 		Request:    req,

@@ -14,7 +14,7 @@ import (
 //	turns-canceled/{turn id}       the user's request to stop, which that node polls
 
 const (
-	// MaxAnswerTime bounds a background answer, including its wait in the queue.
+	// MaxAnswerTime bounds a background answer, including its wait in the queue, unless its LLM has long timeouts.
 	MaxAnswerTime = 15 * time.Minute
 	// ProgressLease is how long a turn still appears to be in progress after its node has crashed.
 	ProgressLease = 20 * time.Second

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from . import v1
 
 SILENCE = 600.0
-"""Seconds to wait for the next statement. The server has shorter limits, and its errors say more."""
+"""Seconds to wait for the next message. The server reports progress while it waits for its LLM."""
 
 _MAX_TURNS = 200
 

@@ -18,8 +18,11 @@ import (
 )
 
 // idleTimeout is the maximum wait for the next message of an answer, unless --timeout is passed. It is long
-// because the server has its own timeouts, whose errors are more specific.
-const idleTimeout = 10 * time.Minute
+// because the server has its own timeouts, whose errors are more specific, and a local model may use them up.
+const idleTimeout = 3 * time.Hour
+
+// slowAnswer is the wait after which a note says what the server is doing.
+const slowAnswer = 5 * time.Second
 
 // NewAskCmd returns the command "granary ask".
 func NewAskCmd(a *cmdutil.App) *cobra.Command {
@@ -65,11 +68,13 @@ reads only the hits, unless you add --expand-context.`,
 		if cmd.Flags().Changed("research") {
 			req.Research = research
 		}
+		req.Progress = !out.JSON // scripts take the first line for the hits
+
 		wait := idleTimeout
 		if cmd.Flags().Changed("timeout") {
 			wait = s.Timeout
 		}
-		return ask(ctx, s, req, wait, (&answerPrinter{Printer: out}).show)
+		return ask(ctx, s, req, wait, (&answerPrinter{Printer: out, asked: time.Now()}).show)
 	})
 	return cmd
 }
@@ -93,7 +98,9 @@ func ask(
 	}
 
 	err = cmdutil.ReceiveAll(stream, func(m *granaryv1.AskResponse) error {
-		watchdog.Reset(wait)
+		if !isProgress(m) {
+			watchdog.Reset(wait)
+		}
 		return show(m)
 	})
 	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
@@ -102,6 +109,9 @@ func ask(
 	return err
 }
 
+// isProgress reports whether a message says only that the server is still at work.
+func isProgress(m *granaryv1.AskResponse) bool { return m.GetItem() == nil && len(m.GetQueries()) > 0 }
+
 // answerPrinter prints an answer.
 type answerPrinter struct {
 	*output.Printer
@@ -109,6 +119,9 @@ type answerPrinter struct {
 	cited  []int32 // hits in the order of their first citation
 	begun  bool
 	joined bool // the last statement did not end in white space
+
+	asked        time.Time
+	notedReading bool
 }
 
 func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
@@ -131,6 +144,9 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 		}
 	case m.GetQueuePosition() > 0:
 		r.Notef("waiting for other answers to finish: number %d in the queue", m.GetQueuePosition())
+	case isProgress(m) && !r.begun && !r.notedReading && time.Since(r.asked) >= slowAnswer:
+		r.notedReading = true
+		r.Notef("the LLM is reading; on a CPU, that can take several minutes")
 	case m.GetStatement() != nil:
 		r.statement(m.GetStatement())
 	case m.GetEnd() != nil:

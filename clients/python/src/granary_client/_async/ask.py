@@ -42,7 +42,7 @@ async def _receive(api: Services, request: v1.AskRequest, answer: Answer) -> Asy
         try:
             async with aclosing(api.ask.ask(request, silence=SILENCE)) as messages:
                 async for message in messages:
-                    begun = True
+                    begun = begun or message.found is not None or message.step is not None
                     if statement := extend(answer, message):
                         yield statement
             break
@@ -139,6 +139,7 @@ class AsyncAsking:
             instructions=instructions,
             research=research,
             max_tokens=max_tokens,
+            progress=True,  # keeps the stream alive while a slow model reads
             min_revision=min_revision,
             retrieval=settings(retrieval, top_n=top_n or None),
             as_user=end_user(as_user, as_groups),

@@ -24,6 +24,7 @@ export const defaultLabels = {
   stopped: "Stopped.",
   newChat: "New chat",
   searching: "Searching",
+  reading: "Reading the sources",
   writing: "Writing the answer",
   source: "Citation",
   sources: "Citations",

@@ -89,7 +89,10 @@ export class Turn {
       this.answer.before(correctionNote(this.context, found) || "");
       fill(this.footer, progress(labels.writing));
     } else if (queries) {
-      fill(this.footer, progress(labels.writing));
+      // A page that has translated only the other label keeps its own words.
+      const isUntranslated = labels.reading === defaultLabels.reading && labels.writing !== defaultLabels.writing;
+      const label = isUntranslated || this.exchange.statements.length > 0 ? labels.writing : labels.reading;
+      if (this.footer.textContent !== label) fill(this.footer, progress(label));
     } else if (statement) {
       if (this.exchange.statements.push(statement) === 1) this.research.open = false;
       this.renderStatements();

@@ -78,9 +78,10 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
   );
 }
 
-function progressOf({ queuePosition, hits, reopened, hasSearched }: Turn): string {
+function progressOf({ queuePosition, hits, reopened, hasSearched, statements }: Turn): string {
   if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
-  return hasSearched || hits.length || reopened ? "Writing the answer" : "Searching";
+  if (statements.length > 0) return "Writing the answer";
+  return hasSearched || hits.length || reopened ? "Reading the sources" : "Searching";
 }
 
 function Steps({ turn: { steps, statements } }: { turn: Turn }): ReactNode {
