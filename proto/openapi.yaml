@@ -11156,6 +11156,11 @@ components:
         revokeApiKeys:
           description: Also revokes the keys in Member.apiKeys.
           type: boolean
+        allowReturn:
+          description: |-
+            Lets a deactivated member sign in as a new one afterwards. Otherwise they stay out until an admin or SCIM
+            adds them again.
+          type: boolean
     DeleteScimResourceRequest:
       type: object
       required:
@@ -11986,6 +11991,25 @@ components:
           maxLength: 134
     DrainNodeResponse:
       type: object
+    EarlierHolder:
+      description: A period in which an address was another member's, or nobody's.
+      type: object
+      properties:
+        principal:
+          description: The principal that names the period in access rules.
+          type: string
+        endTime:
+          description: When the period ended.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        member:
+          description: The address of the member who has its grants. Empty if nobody has them.
+          type: string
+        vacant:
+          description: No member had the address in this period.
+          type: boolean
     EffectiveConfig:
       description: "A resolved configuration: the value of every setting and the layer it comes from."
       type: object
@@ -17115,6 +17139,11 @@ components:
         scimAttributes:
           description: What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
           type: string
+        earlierHolders:
+          description: Who had the address before, oldest first. The member does not get what access rules granted to them.
+          type: array
+          items:
+            $ref: "#/components/schemas/EarlierHolder"
     MemberIdentity:
       description: A member's account at an identity provider.
       type: object
@@ -19869,6 +19898,11 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        copied:
+          description: |-
+            The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
+            hands keeps the holder that it has there.
+          type: boolean
     SetFolderAccessResponse:
       type: object
       properties:
@@ -20038,6 +20072,9 @@ components:
         sso:
           $ref: "#/components/schemas/SsoPolicy"
           description: If it is unset in an update, it stays as it is.
+        requireScim:
+          description: A sign-in adds no member, so only SCIM and admins do. If it is unset in an update, it stays as it is.
+          type: boolean
     SignInRequest:
       type: object
       required:
@@ -21374,8 +21411,8 @@ components:
           maxItems: 256
         updateMask:
           description: |-
-            The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
-            only deactivated.
+            The fields to change: groups, and one of grants, role and role_in_scopes. Or else only one of
+            email, deactivated and grantsFrom.
           type: string
           examples:
             - displayName,config.retrieval.topN
@@ -21402,6 +21439,13 @@ components:
         deactivated:
           description: Deactivating a member ends their sessions and apps, and a warning lists their API keys.
           type: boolean
+        grantsFrom:
+          description: |-
+            Moves to the member what access rules granted to earlier holders of an address: to all of them if this
+            is the address, or to one if it is their principal.
+
+            At most 300 bytes in UTF-8.
+          type: string
     UpdateMemberResponse:
       type: object
       properties:

@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -24,7 +23,7 @@ type ruleUpdate interface {
 }
 
 // ruleEditOf returns the edit of an update, or nil. In the paths that it returns, an edit is a replacement.
-func ruleEditOf(b *base, r ruleUpdate) (edit *kb.RuleEdit, paths []string, err error) {
+func ruleEditOf(stated statedRules, r ruleUpdate) (edit *kb.RuleEdit, paths []string, err error) {
 	paths = slices.Clone(r.GetUpdateMask().GetPaths())
 	at := slices.Index(paths, pathAccessEdit)
 	switch {
@@ -35,7 +34,7 @@ func ruleEditOf(b *base, r ruleUpdate) (edit *kb.RuleEdit, paths []string, err e
 	}
 
 	paths[at] = pathAccess
-	return new(wire.RuleEditOf(b.cfg.Format(), r.GetAccessEdit())), paths, nil
+	return new(stated.edit(r.GetAccessEdit())), paths, nil
 }
 
 // editConnectorRule returns the rule of a connector or a website after an edit.
@@ -53,16 +52,16 @@ func editConnectorRule(b *base, id string, edit *kb.RuleEdit) (rule *kb.AccessRu
 }
 
 // editNamedRule returns the named rule that a request refers to, after its edit.
-func editNamedRule(b *base, r *granaryv1.SetAccessRuleRequest) (*kb.AccessRule, []string, error) {
+func editNamedRule(stated statedRules, r *granaryv1.SetAccessRuleRequest) (*kb.AccessRule, []string, error) {
 	if len(r.GetRule().GetAllow())+len(r.GetRule().GetDeny()) > 0 {
 		return nil, nil, apierror.InvalidField("rule", "must have only an id if there is an edit")
 	}
 
-	rule, err := b.kb.Access.Rule(r.GetRule().GetId())
+	rule, err := stated.kb.Access.Rule(r.GetRule().GetId())
 	if err != nil {
 		return nil, nil, err
 	}
-	return warnIfClosed(wire.RuleEditOf(b.cfg.Format(), r.GetEdit()).Apply("edit", rule))
+	return warnIfClosed(stated.edit(r.GetEdit()).Apply("edit", rule))
 }
 
 // warnIfClosed adds a warning to the result of an edit that leaves an allow list empty.

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -38,16 +39,17 @@ func (a accessRules) ruleReply(id string) *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: a.ruleProto(rule)}}
 }
 
-func (a accessRules) decideSet(m *nodev1.KnowledgeBaseCall) (decision, error) {
+func decideSetAccessRule(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
+	a, stated := accessRulesOf(g), statedRulesOf(g, m)
 	r := m.GetSetAccessRule().GetRule()
 	if r == nil {
 		r = &granaryv1.AccessRule{}
 	}
-	rule, err := wire.AccessRuleOf(a.cfg.Format(), "rule", r)
+	rule, err := stated.rule("rule", r, &kb.AccessRule{ID: r.GetId()})
 
 	var warnings []string
 	if err == nil && m.GetSetAccessRule().GetEdit() != nil {
-		rule, warnings, err = editNamedRule(a.base, m.GetSetAccessRule())
+		rule, warnings, err = editNamedRule(stated, m.GetSetAccessRule())
 	}
 	if err != nil {
 		return decision{}, err
@@ -120,7 +122,15 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	out.Rule = a.ruleProto(shown)
 	out.Folder = wire.DocumentFolder(a.kb, d)
 	out.FolderRules = wire.FolderRulesProto(policy, d.FolderRules())
-	out.Explanation = describeFolderDecision(policy, reader, d, describeDecision(out))
+	out.Explanation = describeFolderDecision(
+		policy,
+		reader,
+		d,
+		describeDecision(out),
+	) + describeOtherHolder(
+		reader,
+		out,
+	)
 	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
 }
 
@@ -155,4 +165,25 @@ func describeDecision(e *granaryv1.ExplainAccessResponse) string {
 		matches = append(matches, l.GetPrincipals()[0])
 	}
 	return fmt.Sprintf("The user is allowed as %s, and is not in the deny list.", strings.Join(matches, " and "))
+}
+
+// describeOtherHolder explains an allow list that has the reader's address, and does not admit them.
+func describeOtherHolder(reader *kb.Reader, e *granaryv1.ExplainAccessResponse) string {
+	if e.GetVisible() {
+		return ""
+	}
+
+	for _, list := range e.GetRule().GetAllow() {
+		if len(reader.Matches(list.GetPrincipals())) > 0 {
+			continue
+		}
+		for _, entry := range list.GetPrincipals() {
+			hasAddress := func(p string) bool { return principal.Unqualified(p) == principal.Unqualified(entry) }
+			if slices.ContainsFunc(reader.Principals, hasAddress) {
+				return fmt.Sprintf(" The entry %s is for another holder of that address. "+
+					"Add the user with --add-allow, or see granary member move-grants.", entry)
+			}
+		}
+	}
+	return ""
 }

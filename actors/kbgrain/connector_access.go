@@ -12,12 +12,17 @@ import (
 const pathAccess = "access"
 
 // connectorRuleOf validates the rule that a request gives to a connector or a website. Nil stays nil.
-func connectorRuleOf(b *base, in *granaryv1.AccessRule) (*kb.AccessRule, error) {
-	rule, err := wire.AccessRuleOf(b.cfg.Format(), pathAccess, in)
+func connectorRuleOf(stated statedRules, id string, in *granaryv1.AccessRule) (*kb.AccessRule, error) {
+	var old *kb.AccessRule
+	if s := stated.kb.Connectors.Get(id); s != nil {
+		old = s.Access
+	}
+
+	rule, err := stated.rule(pathAccess, in, old)
 	if rule == nil {
 		return nil, err
 	}
-	return resolveConnectorRule(b, rule)
+	return resolveConnectorRule(stated.base, rule)
 }
 
 func resolveConnectorRule(b *base, rule *kb.AccessRule) (*kb.AccessRule, error) {
@@ -57,6 +62,9 @@ func (s *siteSyncs) restrict(d decision, by string) decision {
 		return d
 	}
 
+	if narrows {
+		narrowing.Handovers = new(s.settings.handovers())
+	}
 	d.leading = s.kb.RestrictConnector(set.ID, set.Access, narrowing)
 	if !narrows || len(d.leading) == 0 {
 		return d

@@ -29,7 +29,7 @@ func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, de
 		sourcesync.AllFields(),
 	)
 	if err == nil {
-		s.Access, err = connectorRuleOf(&g.base, r.GetConnector().GetAccess())
+		s.Access, err = connectorRuleOf(statedRulesOf(g, m), s.ID, r.GetConnector().GetAccess())
 	}
 	if err != nil {
 		return nil, decision{}, err
@@ -40,7 +40,7 @@ func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, de
 
 func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, decision, error) {
 	r := m.GetUpdateConnector()
-	edit, paths, err := ruleEditOf(&g.base, r)
+	edit, paths, err := ruleEditOf(statedRulesOf(g, m), r)
 	if err != nil {
 		return nil, decision{}, err
 	}
@@ -56,7 +56,7 @@ func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, de
 	case edit != nil:
 		s.Access, warnings, err = editConnectorRule(&g.base, s.ID, edit)
 	case slices.Contains(paths, pathAccess):
-		s.Access, err = connectorRuleOf(&g.base, r.GetConnector().GetAccess())
+		s.Access, err = connectorRuleOf(statedRulesOf(g, m), s.ID, r.GetConnector().GetAccess())
 	}
 	if err != nil {
 		return nil, decision{}, err

@@ -150,6 +150,7 @@ func (g *kbGrain) admitAddition(r *nodev1.AddDocument) (kb.AddRequest, error) {
 
 	q, err := g.addRequest(r.GetSpec(), r.GetSource())
 	q.Distinct, q.Site, q.SiteRun = r.GetDistinct(), r.GetSite(), r.GetSiteRun()
+	q.Access = g.kb.QualifyAddition(g.work.settings.handovers(), q)
 	return q, err
 }
 
@@ -248,7 +249,7 @@ func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
 // decideUpdateDocument changes a document's name, origin, metadata, expiry or access rule.
 func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateDocument()
-	edit, paths, err := ruleEditOf(&g.base, r)
+	edit, paths, err := ruleEditOf(statedRulesOf(g, m), r)
 	if err != nil {
 		return decision{}, err
 	}
@@ -286,7 +287,7 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	if edit != nil {
 		q.Access, warnings, err = warnIfClosed(edit.ApplyToDocument(pathAccessEdit, stored))
 	} else if slices.Contains(paths, pathAccess) {
-		q.Access, err = wire.AccessRuleOf(g.cfg.Format(), "document.access", d.GetAccess())
+		q.Access, err = statedRulesOf(g, m).rule("document.access", d.GetAccess(), stored.OwnRule())
 	}
 	if err != nil {
 		return decision{}, err

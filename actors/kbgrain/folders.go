@@ -51,7 +51,7 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 	}
 
 	old := g.kb.Access.Policy().FolderRule(folder)
-	rule, warnings, err := requestedFolderRule(&g.base, r, old)
+	rule, warnings, err := requestedFolderRule(statedRulesOf(g, m), r, old)
 	if err != nil {
 		return decision{}, err
 	}
@@ -73,7 +73,7 @@ func setConnectorFolderRule(g *kbGrain, m *nodev1.KnowledgeBaseCall, id string, 
 	if err != nil {
 		return decision{}, err
 	}
-	rule, warnings, err := requestedFolderRule(&g.base, m.GetSetFolderAccess(), s.Access)
+	rule, warnings, err := requestedFolderRule(statedRulesOf(g, m), m.GetSetFolderAccess(), s.Access)
 	if err != nil {
 		return decision{}, err
 	}
@@ -91,15 +91,15 @@ func setConnectorFolderRule(g *kbGrain, m *nodev1.KnowledgeBaseCall, id string, 
 
 // requestedFolderRule returns the rule that a request puts in the place of old. Both may be nil.
 func requestedFolderRule(
-	b *base,
+	stated statedRules,
 	r *granaryv1.SetFolderAccessRequest,
 	old *kb.AccessRule,
 ) (rule *kb.AccessRule, warnings []string, err error) {
 	if edit := r.GetAccessEdit(); edit != nil {
-		return warnIfClosed(wire.RuleEditOf(b.cfg.Format(), edit).Apply(pathAccessEdit, old))
+		return warnIfClosed(stated.edit(edit).Apply(pathAccessEdit, old))
 	}
 
-	rule, err = wire.AccessRuleOf(b.cfg.Format(), pathAccess, r.GetAccess())
+	rule, err = stated.rule(pathAccess, r.GetAccess(), old)
 	return rule, nil, err
 }
 

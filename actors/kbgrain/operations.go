@@ -353,7 +353,7 @@ func newOperations() operationTable {
 		// Access rules
 		key[nodev1.KnowledgeBaseCall_SetAccessRule](): {
 			kind:   kindWrite,
-			handle: decided(decidedBy(accessRulesOf, accessRules.decideSet)),
+			handle: decided(decideSetAccessRule),
 			resend: grain.ResendWithKey,
 		},
 		key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {

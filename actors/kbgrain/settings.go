@@ -43,13 +43,15 @@ type tenantSettings struct {
 
 // cachedSettings is one version of the tenant's settings.
 type cachedSettings struct {
-	version    int64
-	revision   int64 // of the tenant's journal
-	config     settings.Config
-	limits     settings.Limits
-	webhooks   []tenant.WebhookFilter
-	state      tenant.State
-	receivedAt time.Time
+	version     int64
+	revision    int64 // of the tenant's journal
+	config      settings.Config
+	limits      settings.Limits
+	webhooks    []tenant.WebhookFilter
+	state       tenant.State
+	handovers   kb.Handovers
+	periodCount int32
+	receivedAt  time.Time
 }
 
 // settingsMsg is the result of a fetch.
@@ -105,8 +107,10 @@ func (s *tenantSettings) checkState(m *nodev1.KnowledgeBaseCall) error {
 }
 
 // recheckState calls f, after a refresh if the cached state would refuse the call and is older than inactiveTTL.
+// It also refreshes if the caller knows of a later handover, because a rule would go to the address's earlier holder.
 func (s *tenantSettings) recheckState(m *nodev1.KnowledgeBaseCall, f func(error)) {
-	if s.checkState(m) == nil || s.age() < inactiveTTL {
+	knowsHandovers := m.GetHeader().GetReader().GetPeriodCount() <= s.current.periodCount
+	if knowsHandovers && (s.checkState(m) == nil || s.age() < inactiveTTL) {
 		f(nil)
 		return
 	}
@@ -155,12 +159,14 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 		return
 	}
 	s.current = &cachedSettings{
-		version:    in.GetVersion(),
-		revision:   in.GetRevision(),
-		state:      tenant.State(in.GetState()),
-		config:     wire.ConfigOf(in.GetDefaultConfig()),
-		limits:     wire.LimitsOf(in.GetLimits()),
-		receivedAt: s.cfg.Now(),
+		version:     in.GetVersion(),
+		revision:    in.GetRevision(),
+		state:       tenant.State(in.GetState()),
+		config:      wire.ConfigOf(in.GetDefaultConfig()),
+		limits:      wire.LimitsOf(in.GetLimits()),
+		handovers:   in.GetHandovers(),
+		periodCount: in.GetPeriodCount(),
+		receivedAt:  s.cfg.Now(),
 	}
 	for _, w := range in.GetWebhooks() {
 		s.current.webhooks = append(s.current.webhooks, tenant.WebhookFilter{
@@ -168,6 +174,15 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 			KnowledgeBases: w.GetKnowledgeBases(),
 		})
 	}
+}
+
+// handovers returns the addresses that have changed hands. It is nil until the settings are loaded, which they are
+// before anything is decided for a commit.
+func (s *tenantSettings) handovers() kb.Handovers {
+	if s.current == nil {
+		return nil
+	}
+	return s.current.handovers
 }
 
 // defaultModel returns the tenant's default embedding model. It is nil if there is none or the settings are not loaded.

@@ -156,7 +156,7 @@ func (s *siteSyncs) progress(id string) (listed, done int32) {
 }
 
 func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	site, err := siteOf(&g.base, m.GetCreateSite().GetSite())
+	site, err := siteOf(statedRulesOf(g, m), m.GetCreateSite().GetSiteId(), m.GetCreateSite().GetSite())
 	if err != nil {
 		return decision{}, err
 	}
@@ -174,13 +174,13 @@ func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateSite()
 	id := wire.ResourceID(r.GetSite().GetName())
-	site, err := siteOf(&g.base, r.GetSite())
+	site, err := siteOf(statedRulesOf(g, m), id, r.GetSite())
 	if err != nil {
 		return decision{}, err
 	}
 
 	var warnings []string
-	edit, paths, err := ruleEditOf(&g.base, r)
+	edit, paths, err := ruleEditOf(statedRulesOf(g, m), r)
 	if edit != nil {
 		site.Access, warnings, err = editConnectorRule(&g.base, id, edit)
 	}
@@ -282,8 +282,8 @@ func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
-func siteOf(b *base, s *granaryv1.Site) (kb.Connector, error) {
-	rule, err := connectorRuleOf(b, s.GetAccess())
+func siteOf(stated statedRules, id string, s *granaryv1.Site) (kb.Connector, error) {
+	rule, err := connectorRuleOf(stated, id, s.GetAccess())
 	return kb.Connector{
 		Address: s.GetAddress(),
 		Pages:   int(s.GetMaxPages()),

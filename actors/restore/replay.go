@@ -148,6 +148,9 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 		}
 	case tenant.MemberRevocation:
 		item = tenant.MemberPrefix + e.MemberEmail()
+		if e.MemberEmail() == tenant.SCIMName {
+			item = tenant.SCIMName
+		}
 		data, err := json.Marshal(e)
 		if err != nil {
 			r.repeat(item, func() error { return err })

@@ -86,7 +86,7 @@ func (m *mirror) hasDescription(d *kb.Document, w *wanted) bool {
 
 	stored := *d.Item
 	stored.Fingerprint = w.item.Fingerprint
-	return d.Name == w.name && stored == w.item && (w.rule == nil || d.OwnRuleID() == w.rule.ID)
+	return d.Name == w.name && stored == w.item && (w.rule == nil || d.HasStatedRule(w.rule))
 }
 
 func (m *mirror) originOf(item connector.Item) string {

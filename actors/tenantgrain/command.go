@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -22,6 +23,8 @@ type command struct {
 	warn func(events []kb.Event) []string
 	// replacesRoles makes a raised role a warning, or a refusal if the caller wants to ask its user first.
 	replacesRoles bool
+	// isRepetition means that the events come from a journal, which also has their handovers.
+	isRepetition bool
 }
 
 // warnIfUnmatched is [command.warn] for a revocation. One that matches nothing succeeds, so that it can be repeated, but
@@ -69,6 +72,12 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 
 	switch {
 	case err == nil && len(events) > 0:
+		if !cmd.isRepetition && g.cfg.Allows(kb.FeatureHandovers) {
+			events = g.tenant.WithHandovers(events, g.cfg.Now())
+		}
+		if cmd.after == nil && tenant.ChangesPeriods(events) {
+			cmd.after = g.publishSettings
+		}
 		g.record(c, h, events, reply, cmd.after)
 	case !verified && g.AllCommitted() && !g.HasReadLease():
 		g.WithReadLease(grain.OrReply(c, func() { g.decideCommand(c, h, cmd, true) }))

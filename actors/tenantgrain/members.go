@@ -93,6 +93,9 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 	case "email":
 		p.changeAddress(c, h, r)
 		return
+	case "grants_from":
+		p.moveGrants(c, h, r)
+		return
 	case "deactivated":
 		p.setDeactivated(c, h, r)
 		return
@@ -119,7 +122,7 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 				decided, err = p.tenant.Members().SetMemberRoleInScopes(adminOf(h), m, role)
 			case "groups":
 				decided, err = p.tenant.Members().SetMemberGroups(adminOf(h), m, r.GetGroups())
-			case "email", "deactivated":
+			case "email", "deactivated", "grants_from":
 				err = apierror.InvalidField("update_mask", "must have no other path beside "+path)
 			default:
 				err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
@@ -154,6 +157,9 @@ func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 		removed.RemovedSubjects = p.tenant.Members().SubjectsOf(m.Email)
 
 		events, keys := p.tenant.Members().RemoveMember(m), p.tenant.Members().KeysOfMember(m.Email)
+		if !op.DeleteMember.GetAllowReturn() && p.cfg.Allows(kb.FeatureHandovers) {
+			events = append(events, p.tenant.Members().KeepOut(m)...)
+		}
 		if !op.DeleteMember.GetRevokeApiKeys() {
 			remaining = keys
 			return events, nil
@@ -191,6 +197,8 @@ func (p *membership) repeatRevocation(c grain.Call, h *nodev1.Header, op *nodev1
 			return p.tenant.Members().RepeatMemberRevocation(lost), nil
 		},
 		reply: doneReply,
+
+		isRepetition: true,
 	})
 }
 
@@ -250,6 +258,7 @@ func (p *membership) memberProto(m tenant.Member) *granaryv1.Member {
 		Subject:         m.Subject(),
 		FormerEmails:    m.FormerEmails,
 		Deactivated:     m.Deactivated,
+		EarlierHolders:  earlierHolders(p.tenant, m),
 
 		Provisioned:       p.tenant.SCIM().IsProvisioned(m),
 		ProvisionedGroups: p.tenant.SCIM().GroupsOf(m),

@@ -20,9 +20,14 @@ func (p *membership) changeAddress(c grain.Call, h *nodev1.Header, r *granaryv1.
 			if len(events) == 0 {
 				return nil
 			}
+
+			rules := "Access rules that allow only the former address no longer admit the member."
+			if p.cfg.Allows(kb.FeatureHandovers) {
+				rules = "The member keeps what access rules have granted to the former address, but new rules must name the new one."
+			}
 			return append(
 				p.describeInheritance(tenant.NormalizeEmail(r.GetEmail()), nil),
-				"Access rules that allow only the former address no longer admit the member. Those that deny it still apply.",
+				rules+" Those that deny the former address still apply.",
 			)
 		},
 	})

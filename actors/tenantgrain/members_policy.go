@@ -20,6 +20,9 @@ func (p *membership) updatePolicy(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 	p.execute(c, h, command{
 		rule: func() ([]kb.Event, error) {
 			events := p.tenant.Members().SetSignInPolicy(op.UpdateSignInPolicy.GetRequireSecondFactor(), p.cfg.Now())
+			if required := op.UpdateSignInPolicy.RequireScim; required != nil {
+				events = append(events, p.tenant.SCIM().SetRequired(*required, p.cfg.Now())...)
+			}
 			if sso == nil { // a client that does not know the requirement must not lift it
 				return events, nil
 			}
@@ -48,6 +51,9 @@ func (p *membership) describeLockout(sso *granaryv1.SsoPolicy) []string {
 
 func (p *membership) policyReply() *nodev1.TenantReply {
 	policy := &granaryv1.SignInPolicy{RequireSecondFactor: p.tenant.Members().RequiresSecondFactor()}
+	if p.tenant.SCIM().IsRequired() {
+		policy.RequireScim = new(true)
+	}
 	if sso := p.tenant.SSO(); sso.IsRequired() || len(sso.ExemptMembers()) > 0 {
 		policy.Sso = &granaryv1.SsoPolicy{Required: sso.IsRequired(), ExemptMembers: sso.ExemptMembers()}
 	}

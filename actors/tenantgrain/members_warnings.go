@@ -21,12 +21,13 @@ func (p *membership) describeInheritance(email string, events []kb.Event) (warni
 	}
 
 	reader, throughGroups := p.tenant.Expand([]string{kb.UserPrefix + email})
+	isReused := len(p.tenant.Addresses().PeriodsOf(email)) > 0
 	var roles, groups []string
 	for _, g := range append(grants, throughGroups...) {
 		roles = append(roles, g.String())
 	}
 	for _, name := range reader.Principals {
-		if id, isGroup := strings.CutPrefix(name, kb.GroupPrefix); isGroup {
+		if id, isGroup := strings.CutPrefix(name, kb.GroupPrefix); isGroup && (!isReused || !tenant.IsSourceGroup(id)) {
 			groups = append(groups, id)
 		}
 	}
@@ -88,6 +89,7 @@ func describeEndingLinks(count int) []string {
 
 // describeWaysBack names the access that a member's accounts at providers have after the member's removal.
 func (p *membership) describeWaysBack(m tenant.Member) (warnings []string) {
+	m.Deactivated = m.Deactivated && p.cfg.Allows(kb.FeatureHandovers) // until then, nothing remembers it
 	if p.tenant.SSO().MayReturn(m) {
 		warnings = warningf("Until the identity provider disables %s, they may sign in as a new member, "+
 			"outside the groups that rules deny them.", m.Email)

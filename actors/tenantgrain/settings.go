@@ -24,7 +24,12 @@ func (g *tenantGrain) getSettings(_ *nodev1.Header, op *nodev1.TenantCall_GetSet
 	if id := op.GetSettings.GetSubscriber(); g.tenant.Lists(id) {
 		g.subscribe(id)
 	}
-	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Settings{Settings: g.settings()}}
+
+	out := g.settings()
+	if op.GetSettings.GetWithPeriods() {
+		out.Periods = periodProtos(g.tenant)
+	}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Settings{Settings: out}}
 }
 
 // updateConfig commits new default settings, and publishes them before it replies.
@@ -109,6 +114,8 @@ func (b *base) settings() *nodev1.TenantSettings {
 		Limits:        wire.LimitsProto(b.limits()),
 		State:         granaryv1.TenantState(b.tenant.State()),
 		Webhooks:      b.webhookFilters(),
+		Handovers:     b.tenant.Addresses().Handovers(),
+		PeriodCount:   int32(b.tenant.Addresses().Count()),
 	}
 }
 

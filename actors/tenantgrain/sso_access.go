@@ -76,8 +76,16 @@ func (p *singleSignOn) addToken(q *nodev1.GetAccess, out *nodev1.Access) {
 	// A subject that is an address has the roles and the data of its member, so it ends with them too.
 	namesake, _ := members.Find(tenant.NormalizeEmail(subject))
 	out.Person.Deactivated = out.GetPerson().GetDeactivated() || namesake.Deactivated
-	out.Person.Subjects = members.SubjectsOf(subject)
 	out.Grants = grantProtos(p.tenant.GrantsOf(subject))
+
+	if i := identityOf(q.GetIdentity()); i.Own {
+		out.Person.Subjects = members.SubjectsOf(p.tenant.SSO().DataSubject(i))
+	} else {
+		out.Person.Subjects = members.SubjectsOf(subject)
+	}
+	if q.GetAllSubjects() {
+		out.Person.Subjects = append(out.Person.Subjects, p.tenant.SSO().LaterSubjects(subject)...)
+	}
 }
 
 // matchIdentity finds the member of a provider's token, and notes what the gateway must do about the token.
@@ -134,6 +142,7 @@ func (p *singleSignOn) addReader(q *nodev1.GetAccess, out *nodev1.Access) {
 		DeniedAs:         reader.DeniedAs,
 		Digest:           reader.Digest,
 		GroupsIncomplete: reader.GroupsIncomplete,
+		PeriodCount:      int32(p.tenant.Addresses().Count()),
 	}
 
 	// An explanation must not depend on whether the member has been active lately.

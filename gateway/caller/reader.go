@@ -122,6 +122,7 @@ func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) erro
 			DeniedAs:         reader.GetDeniedAs(),
 			Digest:           reader.GetDigest(),
 			GroupsIncomplete: true,
+			PeriodCount:      reader.GetPeriodCount(),
 		}
 	}
 	if p.KeyID == "" && !p.Scoped && len(access.GetGrants()) > 0 {

@@ -71,6 +71,10 @@ func (im *tenantImporter) Group(g archive.Group) error {
 	if im.spec.GetValidateOnly() {
 		return nil
 	}
+	for i, m := range g.Members {
+		g.Members[i] = im.holders.importMember(m)
+	}
+
 	ctx, cancel := context.WithTimeout(im.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	h, err := caller.NewHeader(ctx, "")

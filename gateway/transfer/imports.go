@@ -70,9 +70,10 @@ func (s archives) ImportKnowledgeBase(
 // importer is one import. It is the sink of its archive.
 type importer struct {
 	*service.Backend
-	ctx    context.Context
-	spec   *v1.ImportSpec
-	tenant *v1.TenantLimits
+	holders holders
+	ctx     context.Context
+	spec    *v1.ImportSpec
+	tenant  *v1.TenantLimits
 
 	key       string // identifies the request
 	create    *v1.CreateKnowledgeBaseRequest
@@ -202,6 +203,9 @@ func (im *importer) Header(h archive.Header) error {
 	if err := im.Validate(im.create); err != nil {
 		return err
 	}
+	if im.holders, err = readHolders(im.ctx, im.Backend, h.Created); err != nil {
+		return err
+	}
 	if err := im.readFolderRules(k.FolderRules); err != nil {
 		return err
 	}
@@ -319,6 +323,7 @@ func (im *importer) Document(d archive.Document) error {
 	if err := im.checkDeniedGroups(d.TokenGroups, spec.GetAccess()); err != nil {
 		return err
 	}
+	im.holders.importRule(spec.GetAccess())
 	im.documents++
 	if im.checked {
 		return nil

@@ -21,9 +21,11 @@ import (
 // document converts a document for the archive. A caller who is subject to access rules may not read their lists, so
 // its archive has rules that allow only itself.
 func (e *exporter) document(d *nodev1.ExportDocument) (archive.Document, error) {
-	rule, p := d.GetSpec().GetAccess(), caller.FromContext(e.ctx).Principal
+	rule, p := e.holders.exportRule(d.GetSpec().GetAccess()), caller.FromContext(e.ctx).Principal
 	if rule != nil && !tenant.SeesAllDocuments(p.Grants, e.workspace, e.id) {
 		rule = &v1.AccessRule{Id: rule.GetId(), Allow: []*v1.AllowList{{Principals: []string{p.Self()}}}}
+	}
+	if rule != d.GetSpec().GetAccess() {
 		d = proto.CloneOf(d)
 		d.Spec.Access = rule
 	}
@@ -38,7 +40,7 @@ func (e *exporter) document(d *nodev1.ExportDocument) (archive.Document, error) 
 func (e *exporter) folderRules(rules []*v1.FolderRule) (out []archive.FolderRule, err error) {
 	for _, r := range rules {
 		rule := archive.FolderRule{Folder: r.GetFolder()}
-		if rule.Access, err = message(r.GetAccess()); err != nil {
+		if rule.Access, err = message(e.holders.exportRule(r.GetAccess())); err != nil {
 			return nil, err
 		}
 		if rule.TokenGroups, err = e.directory.missing(e.ctx, e.Backend, r.GetAccess().GetDeny()); err != nil {
@@ -66,6 +68,7 @@ func (im *importer) readFolderRules(rules []archive.FolderRule) error {
 		if err := im.checkDeniedGroups(r.TokenGroups, rule.GetAccess()); err != nil {
 			return err
 		}
+		im.holders.importRule(rule.GetAccess())
 		im.folderRules = append(im.folderRules, rule)
 	}
 	return nil

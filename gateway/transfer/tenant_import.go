@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/principal"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -61,10 +62,11 @@ func (s archives) ImportTenant(
 // tenantImporter is one import. It is the sink of its archive.
 type tenantImporter struct {
 	*service.Backend
-	ctx    context.Context
-	spec   *v1.ImportTenantSpec
-	key    string
-	limits *v1.TenantLimits
+	ctx     context.Context
+	spec    *v1.ImportTenantSpec
+	key     string
+	limits  *v1.TenantLimits
+	holders holders
 
 	settings   *nodev1.ImportSettings // config and workspaces, until they are set
 	workspaces map[string]bool        // that the archive has
@@ -116,6 +118,12 @@ func (im *tenantImporter) Tenant(h archive.TenantHeader) error {
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(h.Tenant, t) != nil {
 		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains an invalid tenant record.")
 	}
+
+	var err error
+	if im.holders, err = readHolders(im.ctx, im.Backend, h.Created); err != nil {
+		return err
+	}
+
 	im.settings = &nodev1.ImportSettings{}
 	if t.GetConfigVersion() == 0 {
 		return nil
@@ -142,6 +150,10 @@ func (im *tenantImporter) Binding(b archive.Binding) error {
 	if !caller.ValidSubject(b.Subject) || caller.IsReserved(b.Subject) {
 		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
 	}
+	if p := principal.UserPrefix + b.Subject; im.holders.importMember(p) != p {
+		return nil // the address has changed hands since, and its roles have moved or ended with the member
+	}
+
 	im.out.RoleBindings++
 	out := &v1.RoleBinding{
 		Subject: b.Subject,

@@ -119,7 +119,8 @@ func (c *company) expectHistory(address, token, question string) {
 	}
 }
 
-func TestAPersonJoinsMovesMarriesAndLeavesAndHerAddressesAreReused_M9_M7(t *testing.T) {
+// The model in directory_model_test.go varies the events. This test varies the credential.
+func TestEveryCredentialOfAPersonHasTheSameDocumentsAndConversations_M9_M7(t *testing.T) {
 	t.Parallel()
 	model := llmtest.Start(t, "")
 	model.Say("It is small [1].")
@@ -163,7 +164,7 @@ func TestAPersonJoinsMovesMarriesAndLeavesAndHerAddressesAreReused_M9_M7(t *test
 	ok(c.Members.UpdateMember(ctx, deactivate))(t)
 	c.expectAccess(marriedAddress, "", ada)
 
-	// Her last address is reused too. It opens nothing before her erasure, and only what names it afterwards.
+	// Her last address is reused too. It opens nothing before her erasure, and nothing of hers afterwards.
 	c.idp.SetAccount(oidctest.Account{ID: "third", Email: marriedAddress})
 	c.expectNoSignIn("third", apierror.ReasonSSORejected)
 	awaitBudgets(t, "newcomer's token", searchWith(t, c.as(c.idToken("third"))), "")
@@ -179,7 +180,7 @@ func TestAPersonJoinsMovesMarriesAndLeavesAndHerAddressesAreReused_M9_M7(t *test
 		t.Errorf("erased: %v", erased)
 	}
 	third := c.signIn("third")
-	c.expectAccess(marriedAddress, "king notada notlegal", c.credentialsOf("third", third))
+	c.expectAccess(marriedAddress, "notada notlegal", c.credentialsOf("third", third))
 	converse(t, c.as(third), "Who approves the budget?")
 
 	for name, s := range ada {

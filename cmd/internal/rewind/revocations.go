@@ -28,6 +28,12 @@ func subjectOf(event kb.Event) string {
 		return fmt.Sprintf("address of member %s at %d", e.ID, e.Time.UnixNano())
 	case *tenant.MemberDeactivationSet:
 		return "deactivation of member " + e.ID
+	case *tenant.PeriodSet:
+		return fmt.Sprintf("address of member %s until %d", e.Period.Holder, e.Period.Until.UnixMilli())
+	case *tenant.LeaverRecorded:
+		return "leaver " + e.Leaver.ID
+	case *tenant.SCIMPolicySet:
+		return "requirement of SCIM"
 	case *tenant.IdentityRecorded:
 		return fmt.Sprintf("account of member %s at %q", e.ID, e.Identity.Issuer)
 	case *tenant.IdentityRevoked:

@@ -67,7 +67,7 @@ func (s members) BatchCreateMembers(
 	check, cancel := context.WithTimeout(ctx, service.SurveyTimeout)
 	defer cancel()
 	for _, added := range out.GetAdded() {
-		added.Warnings = append(added.Warnings, s.describeAllowedDocuments(check, added.GetMember().GetEmail())...)
+		added.Warnings = append(added.Warnings, s.describeAllowedDocuments(check, added.GetMember())...)
 	}
 	return out, nil
 }

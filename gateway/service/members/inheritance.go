@@ -7,11 +7,17 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// describeAllowedDocuments warns of the documents whose rules allow an address. Removing a member does not change
-// rules, so the next holder of the address inherits them.
-func (s members) describeAllowedDocuments(ctx context.Context, email string) (warnings []string) {
+// describeAllowedDocuments tells what a new member gets of the documents whose rules already allow their address.
+func (s members) describeAllowedDocuments(ctx context.Context, m *v1.Member) (warnings []string) {
+	email := m.GetEmail()
+	if len(m.GetEarlierHolders()) > 0 {
+		return []string{fmt.Sprintf("The address had an earlier holder, whose documents the member does not get. "+
+			"If this is the same person, run: granary member move-grants %s %[1]s", email)}
+	}
+
 	var places []string
 	count := &nodev1.KnowledgeBaseCall_CountAllowed{
 		CountAllowed: &nodev1.CountAllowed{Principal: kb.UserPrefix + email},

@@ -47,7 +47,7 @@ func (s members) CreateMember(ctx context.Context, req *v1.CreateMemberRequest) 
 		return nil, err
 	}
 
-	documents := s.describeAllowedDocuments(ctx, added.GetMember().GetEmail())
+	documents := s.describeAllowedDocuments(ctx, added.GetMember())
 	rpc.Warn(ctx, documents...)
 	added.Warnings = append(added.Warnings, documents...)
 	return added, nil

@@ -29,6 +29,9 @@ func (s members) UpdateSignInPolicy(
 	if req.GetPolicy().GetSso().GetRequired() && !s.Allows(kb.FeatureIdentities) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	if req.GetPolicy().GetRequireScim() && !s.Allows(kb.FeatureHandovers) {
+		return nil, kb.UpgradeUnfinished()
+	}
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateSignInPolicy{UpdateSignInPolicy: req.GetPolicy()}}
 	reply, err := s.AskTenant(ctx, call, req.GetRequestId())

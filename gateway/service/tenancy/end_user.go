@@ -100,11 +100,12 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 	// A member is stopped first, so that they can add nothing more. One who has other subjects is removed only afterwards,
 	// because a retry could not find those without the member.
 	var removal *nodev1.TenantReply
+	var wasActive bool
 	hasOtherSubjects := !slices.Equal(subjects, []string{req.GetUser()})
 	if hasOtherSubjects {
-		err = s.deactivateMember(ctx, req.GetUser())
+		wasActive, err = s.deactivateMember(ctx, req.GetUser())
 	} else {
-		removal, err = s.removeMember(ctx, req.GetUser())
+		removal, err = s.removeMember(ctx, req.GetUser(), false)
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +121,7 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 		}
 	}
 	if hasOtherSubjects {
-		if removal, err = s.removeMember(ctx, req.GetUser()); err != nil {
+		if removal, err = s.removeMember(ctx, req.GetUser(), wasActive); err != nil {
 			return nil, err
 		}
 	}

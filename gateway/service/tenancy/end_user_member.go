@@ -15,7 +15,7 @@ import (
 // subjectsOf returns the subjects under which the data of an end user is stored. A member can have several.
 func (s erasures) subjectsOf(ctx context.Context, user string) ([]string, error) {
 	reply, err := s.askTenantUnkeyed(ctx, &nodev1.TenantCall{
-		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: user}},
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: user, AllSubjects: true}},
 	})
 	if subjects := reply.GetAccess().GetPerson().GetSubjects(); len(subjects) > 0 {
 		return subjects, nil
@@ -23,16 +23,21 @@ func (s erasures) subjectsOf(ctx context.Context, user string) ([]string, error)
 	return []string{user}, err // a node of release 0.6.0 knows no others
 }
 
-// deactivateMember deactivates the member that an end user is, if any.
-func (s erasures) deactivateMember(ctx context.Context, user string) error {
-	_, err := s.askAboutMember(ctx, user, &nodev1.TenantCall{
+// deactivateMember deactivates the member that an end user is, if any, and reports whether they were active.
+func (s erasures) deactivateMember(ctx context.Context, user string) (wasActive bool, err error) {
+	m, err := s.findMember(ctx, user)
+	if m == nil || m.GetDeactivated() {
+		return false, err
+	}
+
+	_, err = s.askAboutMember(ctx, user, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_UpdateMember{UpdateMember: &v1.UpdateMemberRequest{
 			Name:        tenant.MemberPrefix + user,
 			Deactivated: true,
 			UpdateMask:  &fieldmaskpb.FieldMask{Paths: []string{"deactivated"}},
 		}},
 	})
-	return err
+	return true, err
 }
 
 // findMember returns the member that an end user is, or nil.
@@ -44,10 +49,10 @@ func (s erasures) findMember(ctx context.Context, user string) (*v1.Member, erro
 }
 
 // removeMember removes the member that an end user is, if any. Otherwise the reply is nil.
-func (s erasures) removeMember(ctx context.Context, user string) (*nodev1.TenantReply, error) {
+func (s erasures) removeMember(ctx context.Context, user string, allowReturn bool) (*nodev1.TenantReply, error) {
 	return s.askAboutMember(ctx, user, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_DeleteMember{
-			DeleteMember: &v1.DeleteMemberRequest{Name: tenant.MemberPrefix + user},
+			DeleteMember: &v1.DeleteMemberRequest{Name: tenant.MemberPrefix + user, AllowReturn: allowReturn},
 		},
 	})
 }

@@ -59,6 +59,8 @@ type accessState struct {
 	lastChange ruleChange
 	rebindings int64 // see [Access.Rebindings]
 
+	hasQualified bool // a rule may name a period of an address, which an import can bring from another tenant
+
 	// Caches, which may be nil.
 	bindings map[binding]*AccessRule
 	siblings siblingIndex
@@ -112,6 +114,7 @@ func (a *accessState) use(rule *AccessRule) *ruleUse {
 	if u == nil {
 		u = &ruleUse{rule: rule}
 		a.inUse[rule.ID] = u
+		a.hasQualified = a.hasQualified || rule.Own().allowsQualified()
 	}
 	return u
 }

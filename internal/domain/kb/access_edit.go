@@ -3,6 +3,7 @@ package kb
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"granary.dev/granary/internal/domain/apierror"
@@ -29,7 +30,7 @@ func (e RuleEdit) Apply(field string, rule *AccessRule) (_ *AccessRule, warnings
 
 	allow := make([][]string, len(rule.Allow))
 	for i, list := range rule.Allow {
-		allow[i] = withoutPrincipals(list, e.RemoveAllow)
+		allow[i] = withoutHolders(list, e.RemoveAllow)
 	}
 	allow[0] = append(allow[0], e.AddAllow...)
 	deny := append(withoutPrincipals(rule.Deny, e.RemoveDeny), e.AddDeny...)
@@ -88,7 +89,8 @@ func notEditableError(format string, args ...any) *apierror.Error {
 
 // warnings names one principal for each way in which the edit may not do what was meant.
 func (e RuleEdit) warnings(before, after *AccessRule) (out []string) {
-	if absent := withoutPrincipals(e.RemoveAllow, slices.Concat(before.Allow...)); len(absent) > 0 {
+	allowed := slices.AppendSeq(slices.Concat(before.Allow...), maps.Keys(allowedNames(before)))
+	if absent := withoutPrincipals(e.RemoveAllow, allowed); len(absent) > 0 {
 		out = append(out, fmt.Sprintf("%s is in no allow list. To exclude a member of a group, deny them.", absent[0]))
 	}
 	if absent := withoutPrincipals(e.RemoveDeny, before.Deny); len(absent) > 0 {
@@ -108,5 +110,13 @@ func withoutPrincipals(list, removed []string) []string {
 	removed = sortedSet(principal.NormalizeAll(removed))
 	return slices.DeleteFunc(slices.Clone(list), func(p string) bool {
 		return contains(removed, principal.Normalize(p))
+	})
+}
+
+// withoutHolders is [withoutPrincipals] in which a plain address stands for all its holders.
+func withoutHolders(list, removed []string) []string {
+	removed = sortedSet(principal.NormalizeAll(removed))
+	return slices.DeleteFunc(withoutPrincipals(list, removed), func(p string) bool {
+		return contains(removed, principal.Unqualified(p))
 	})
 }

@@ -82,6 +82,8 @@ type Narrowing struct {
 	Readers *AccessRule
 	// Unknown means that only the source can tell who may still read them. They are hidden until a run has asked it.
 	Unknown bool
+	// Handovers qualifies the addresses in Readers. It may be nil.
+	Handovers *Handovers
 }
 
 // RestrictConnector decides the changes to a connector's documents that follow from its new rule and settings.
@@ -100,7 +102,11 @@ func (k *KB) RestrictConnector(id string, rule *AccessRule, narrowing Narrowing)
 
 		own := d.access.Own()
 		if shared[own.id()] == nil {
-			shared[own.id()] = policy.bind(policy.intersect(own, narrowing.Readers), rule)
+			readers := narrowing.Readers
+			if narrowing.Handovers != nil {
+				readers = policy.Qualify(*narrowing.Handovers, readers, own)
+			}
+			shared[own.id()] = policy.bind(policy.intersect(own, readers), rule)
 		}
 		next := shared[own.id()]
 		if narrowing.Unknown && !k.hasOwnRuleByHand(d) { // no run could restore a rule that was set by hand

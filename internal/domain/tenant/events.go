@@ -145,6 +145,7 @@ func Events() []kb.Event {
 		&SecondFactorSet{}, &CodeUsed{}, &CodeRejected{}, &SignInPolicySet{}, &AccountEventRecorded{},
 		&MemberAddressChanged{}, &MemberDeactivationSet{},
 		&IdentityRecorded{}, &IdentityConfirmed{}, &IdentityRevoked{}, &IdentitiesUnlinked{}, &SSOPolicySet{},
-		&SCIMResourceSet{}, &SCIMResourceDeleted{},
+		&SCIMResourceSet{}, &SCIMResourceDeleted{}, &SCIMPolicySet{},
+		&PeriodSet{}, &LeaverRecorded{}, &IssuerRetired{},
 	}
 }

@@ -138,6 +138,10 @@ func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]k
 
 	remove = without(t.groups.spellingsOf(remove...), add)
 	members, exists := t.groups.members[id]
+	if replace && IsSourceGroup(id) {
+		add = keepHolders(add, members)
+	}
+
 	e := &GroupChanged{ID: id, Add: without(add, members), Remove: without(remove, without(remove, members))}
 	if replace {
 		e.Remove = without(members, add)
@@ -214,7 +218,7 @@ func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more 
 // HasGroups reports whether [SSO.Expand] can add anything to a caller.
 func (t *Tenant) HasGroups() bool {
 	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: kb.GroupPrefix}, compareBindings)
-	return t.groups.memberships > 0 || len(t.members.list) > 0 ||
+	return t.groups.memberships > 0 || len(t.members.list) > 0 || len(t.addresses.periods) > 0 ||
 		from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, kb.GroupPrefix)
 }
 

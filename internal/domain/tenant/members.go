@@ -115,6 +115,8 @@ type Members struct {
 	list  []Member          // by address
 	index map[string]string // the address of the member who has one of [Member.indexKeys]
 
+	leavers []Leaver // by id
+
 	providerMemberships int // the groups of all identities
 
 	requireSecondFactor bool
@@ -228,6 +230,10 @@ func (m Member) indexKeys() []string {
 // present passwords and second factors. See [Tenant.KeepRevoked].
 func (ms *Members) keepRevoked(present *Members, withhold func(name string) bool) {
 	ms.requireSecondFactor = ms.requireSecondFactor || present.requireSecondFactor
+	for _, l := range present.leavers {
+		ms.leavers = put(ms.leavers, l, leaverID)
+	}
+
 	for _, m := range slices.Clone(ms.list) {
 		now, isMember := present.Find(m.Email)
 		switch {

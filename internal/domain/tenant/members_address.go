@@ -80,7 +80,7 @@ func (ms *Members) moveAccess(from, to string) {
 
 	for _, group := range slices.Clone(t.groups.groupsOf[kb.UserPrefix+from]) {
 		id := strings.TrimPrefix(group, kb.GroupPrefix)
-		if !kb.IsConnectorGroup(id) || strings.HasPrefix(id, AccountGroups) || strings.HasPrefix(id, SCIMGroups) {
+		if !IsSourceGroup(id) {
 			joining := without([]string{kb.UserPrefix + to}, t.groups.members[id])
 			t.groups.apply(id, joining, []string{kb.UserPrefix + from})
 		}
@@ -94,33 +94,34 @@ func (ms *Members) moveAccess(from, to string) {
 }
 
 // followAddresses gives the members of a backup the addresses that they have in a later state, so that the two can be
-// compared. It returns the events that it has applied. A member who was removed since makes way.
+// compared. It returns the events that it has applied.
 func (ms *Members) followAddresses(later *Members) (applied []kb.Event) {
-	// One change can free the address for another, so this repeats until nothing moves.
-	for count := -1; count < len(applied); {
-		count = len(applied)
-		for _, now := range later.list {
-			m, found := ms.FindID(now.ID)
-			if !found || m.Email == now.Email || !m.EmailSet.Before(now.EmailSet) {
-				continue
-			}
+	apply := func(e kb.Event) {
+		if events := ms.RepeatMemberRevocation(e); len(events) > 0 {
+			ms.owner.applyToClone(events)
+			applied = append(applied, e)
+		}
+	}
+	isBehind := func(now Member) bool {
+		m, found := ms.FindID(now.ID)
+		return found && m.Email != now.Email && m.EmailSet.Before(now.EmailSet)
+	}
 
-			var events []kb.Event
-			if holder, isTaken := ms.Find(now.Email); isTaken {
-				if _, stays := later.FindID(holder.ID); stays {
-					continue
-				}
-				events = ms.RemoveMember(holder)
-			}
-			events = append(events, &MemberAddressChanged{ID: m.ID, Email: now.Email, Time: now.EmailSet})
+	for _, now := range later.list {
+		if !isBehind(now) {
+			continue
+		}
 
-			for _, e := range events {
-				_ = ms.apply(e) || ms.owner.applyAccess(e) || ms.owner.applyGroups(e)
-				if _, isOfMember := e.(MemberRevocation); isOfMember { // repeating it repeats the others
-					applied = append(applied, e)
-				}
+		// The holder makes way. One who has yet to move waits at a placeholder, because two may have swapped addresses.
+		if holder, isTaken := ms.Find(now.Email); isTaken {
+			if moved, stays := later.FindID(holder.ID); !stays {
+				apply(ms.RemoveMember(holder)[0])
+			} else if isBehind(moved) {
+				aside := invalidAddress(holder.Email, holder.ID)
+				apply(&MemberAddressChanged{ID: holder.ID, Email: aside, Time: moved.EmailSet.Add(-time.Nanosecond)})
 			}
 		}
+		apply(&MemberAddressChanged{ID: now.ID, Email: now.Email, Time: now.EmailSet})
 	}
 	return applied
 }

@@ -150,7 +150,8 @@ func (ms *Members) RemoveMember(m Member) []kb.Event {
 
 	// Without a preset, the account's subject is also a user of its own, whose roles release 0.6.0 left alone.
 	var ofAccount []kb.Event
-	if i, _ := m.ownIdentity(); ms.owner.sso.hasPreset() && slices.Contains(m.TokenSubjects, i.Subject) {
+	i, _ := m.ownIdentity()
+	if ms.owner.sso.hasPreset() && slices.Contains(m.TokenSubjects, ms.owner.sso.DataSubject(i)) {
 		ofAccount = append(ms.unbindExcept(i.Subject, nil), ms.leaveAllGroups(i.Subject)...)
 	}
 

@@ -43,5 +43,5 @@ func (m *Member) applyDeactivation(e *MemberDeactivationSet) {
 
 func deactivatedError() error {
 	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonMemberDeactivated,
-		"Your account has been deactivated. Ask an admin of your organization.")
+		"Your account has been deactivated. Ask an admin of your organization to activate it, or to add you again.")
 }

@@ -19,6 +19,8 @@ type (
 		ID    string `json:"id"`
 		// Subjects says whose conversations to erase. It is empty if that is only the address.
 		Subjects []string `json:"subjects,omitempty"`
+
+		mergedInto string // the id of the member who is the same person; only for [Tenant.WithHandovers]
 	}
 	// CredentialsSet replaces a member's password and link, and ends all their sessions and apps.
 	CredentialsSet struct {
@@ -87,6 +89,10 @@ func (ms *Members) apply(event kb.Event) bool {
 	case *MemberRemoved:
 		ms.remove(e.Email)
 		ms.owner.scim.drop(ms.owner.scim.userOf[e.ID])
+	case *LeaverRecorded:
+		ms.leavers = put(ms.leavers, e.Leaver, leaverID)
+	case *PeriodSet:
+		ms.owner.addresses.apply(e.Period)
 	case *MemberAddressChanged:
 		ms.applyAddressChange(e)
 	case *MemberDeactivationSet:

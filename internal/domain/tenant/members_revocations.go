@@ -19,6 +19,16 @@ func (ms *Members) RepeatMemberRevocation(lost kb.Event) []kb.Event {
 		if m, found := ms.FindID(e.ID); found && e.Deactivated && m.DeactivationSet.Before(e.Time) {
 			return m.SetDeactivated(true, e.Time)
 		}
+	case *MemberAdded:
+		return ms.repeatArrival(e.Member)
+	case *LeaverRecorded:
+		return ms.repeatLeaver(e.Leaver)
+	case *PeriodSet:
+		return ms.owner.addresses.repeat(e.Period)
+	case *SCIMPolicySet:
+		return ms.owner.scim.repeatPolicy(e.Policy)
+	case *SCIMResourceSet, *SCIMResourceDeleted:
+		return ms.owner.scim.repeatResource(e)
 	case *SessionEnded:
 		return ms.EndSession(e.Digest)
 	case *AppDisconnected, *AppTokenRotated:

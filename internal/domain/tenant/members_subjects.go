@@ -33,8 +33,13 @@ func (ms *Members) findTokenSubject(name string) (Member, bool) {
 		return Member{}, false
 	}
 
-	m, _ := ms.Find(ms.index[subjectKey(subject)])
-	return m, slices.ContainsFunc(m.Identities, func(i Identity) bool { return i.Subject == subject })
+	for _, stored := range append(ms.owner.sso.LaterSubjects(subject), subject) {
+		m, _ := ms.Find(ms.index[subjectKey(stored)])
+		if slices.ContainsFunc(m.Identities, func(i Identity) bool { return i.Subject == subject }) {
+			return m, true
+		}
+	}
+	return Member{}, false
 }
 
 // AddressOf returns the name by which role bindings know a caller: the address of the member who has the subject, or

@@ -37,6 +37,9 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	for _, w := range from.workspaces {
 		events = append(events, &WorkspaceSet{Workspace: w})
 	}
+	for _, p := range from.addresses.All() { // before the groups, which have been through them
+		events = append(events, &PeriodSet{Period: p})
+	}
 	for _, id := range slices.Sorted(maps.Keys(from.groups.members)) {
 		events = append(events, &GroupChanged{ID: id, Add: from.groups.members[id]})
 	}
@@ -53,6 +56,13 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	}
 	events = append(events, t.members.SetSignInPolicy(from.members.requireSecondFactor, now)...)
 	events = append(events, from.scim.restoreEvents()...)
+	events = append(events, t.scim.repeatPolicy(from.scim.policy)...)
+	for _, l := range from.members.leavers {
+		events = append(events, &LeaverRecorded{Leaver: l})
+	}
+	for _, issuer := range from.sso.retired {
+		events = append(events, &IssuerRetired{Issuer: issuer})
+	}
 	for _, k := range from.keys {
 		if slices.Contains(keyIDs, k.ID) {
 			events = append(events, &KeyCreated{Key: k})
@@ -89,6 +99,12 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	})
 	if present.sso.policy.Required {
 		t.sso.policy = present.sso.policy
+	}
+	if len(present.sso.retired) > len(t.sso.retired) {
+		t.sso.retired = present.sso.retired
+	}
+	for _, p := range present.addresses.All() {
+		t.applyToClone(t.addresses.repeat(p))
 	}
 	t.members.followAddresses(&present.members)
 	t.members.keepRevoked(&present.members, withhold)

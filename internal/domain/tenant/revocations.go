@@ -3,6 +3,7 @@ package tenant
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -10,12 +11,9 @@ import (
 // MissedRevocations returns the revocations that a restored tenant lacks. newer is the tenant in a newer backup, and
 // missed are the events that only it has. What those events did not touch stays, and so do later changes to it.
 func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event {
-	// Revocations name the addresses of their time, so those change first. That needs a copy.
-	var out []kb.Event
-	if hasEvent[*MemberAddressChanged](missed) {
-		t = t.cloneAccess()
-		out = t.members.followAddresses(&newer.members)
-	}
+	// Revocations name the members and addresses of their time, so those change first. That needs a copy.
+	t = t.cloneAccess()
+	out := t.followDirectory(newer, missed)
 
 	var roles []Binding
 	members := make(map[string][]string) // that were added or removed, by group
@@ -23,7 +21,7 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		switch e := event.(type) {
 		case *KeyRevoked:
 			out = append(out, t.RevokeKey(e.ID)...)
-		case *MemberRemoved, *CredentialsSet, *SessionEnded, *SecondFactorSet, *AccountEventRecorded,
+		case *CredentialsSet, *SessionEnded, *SecondFactorSet, *AccountEventRecorded,
 			*IdentityRecorded, *IdentityRevoked, *IdentitiesUnlinked:
 			if len(t.members.RepeatMemberRevocation(e)) > 0 {
 				out = append(out, e)
@@ -35,6 +33,15 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		case *SSOPolicySet:
 			if newer.sso.policy.Time.Equal(e.Policy.Time) {
 				out = append(out, t.sso.repeatRevocation(e)...)
+			}
+		case *SCIMPolicySet:
+			if newer.scim.policy.Time.Equal(e.Policy.Time) {
+				out = append(out, t.scim.repeatPolicy(e.Policy)...)
+			}
+		case *PeriodSet: // it has renamed members of groups
+			for _, group := range slices.Concat(t.groups.groupsOf[e.Period.Name()], newer.groups.groupsOf[e.Period.Name()]) {
+				id := strings.TrimPrefix(group, kb.GroupPrefix)
+				members[id] = append(members[id], e.Period.Name())
 			}
 		case *AppDisconnected:
 			out = append(out, t.members.repeatAppRevocation(e)...)
@@ -62,7 +69,7 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 				continue
 			}
 			roles = append(roles, t.Bindings(m.Email)...)
-			for _, id := range append(t.members.GroupsOfMember(m.Email), newer.members.GroupsOfMember(m.Email)...) {
+			for _, id := range append(t.groupsWithPrefix(m.Email, ""), newer.groupsWithPrefix(m.Email, "")...) {
 				members[id] = append(members[id], kb.UserPrefix+m.Email)
 			}
 		case *GroupChanged:
@@ -101,6 +108,32 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 	return out
 }
 
+// followDirectory applies to a clone who has come, gone or changed their address, and returns the events to repeat.
+func (t *Tenant) followDirectory(newer *Tenant, missed []kb.Event) (out []kb.Event) {
+	for _, event := range missed {
+		switch event.(type) {
+		case *PeriodSet, *LeaverRecorded, *MemberRemoved:
+			if events := t.members.RepeatMemberRevocation(event); len(events) > 0 {
+				t.applyToClone(events)
+				out = append(out, event)
+			}
+		}
+	}
+
+	if hasEvent[*MemberAddressChanged](missed) {
+		out = append(out, t.members.followAddresses(&newer.members)...)
+	}
+	out = append(out, t.members.missedArrivals(&newer.members, missed)...)
+	return append(out, t.scim.missedResources(&newer.scim, missed)...)
+}
+
+// applyToClone applies events about members to a tenant that has no journal.
+func (t *Tenant) applyToClone(events []kb.Event) {
+	for _, e := range events {
+		_ = t.members.apply(e) || t.scim.apply(e) || t.applyAccess(e) || t.applyGroups(e)
+	}
+}
+
 // cloneAccess returns a copy whose keys, role bindings, groups and members can be changed.
 func (t *Tenant) cloneAccess() *Tenant {
 	clone := *t
@@ -108,6 +141,10 @@ func (t *Tenant) cloneAccess() *Tenant {
 	clone.bindings = slices.Clone(t.bindings)
 	clone.members.list = slices.Clone(t.members.list)
 	clone.members.index = maps.Clone(t.members.index)
+	clone.members.leavers = slices.Clone(t.members.leavers)
+	clone.addresses.periods = maps.Clone(t.addresses.periods)
+	clone.addresses.owned = maps.Clone(t.addresses.owned)
+	clone.scim.groups = slices.Clone(t.scim.groups)
 	clone.scim.users = slices.Clone(t.scim.users)
 	clone.scim.userOf = maps.Clone(t.scim.userOf)
 

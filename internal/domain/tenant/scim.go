@@ -19,6 +19,7 @@ type SCIM struct {
 
 	users, groups []SCIMResource    // by id
 	userOf        map[string]string // the id of each member's user, by the member's id
+	policy        SCIMPolicy
 }
 
 // SCIM returns the tenant's provisioned users and groups.
@@ -183,6 +184,8 @@ func (s *SCIM) apply(event kb.Event) bool {
 		s.store(e.Resource)
 	case *SCIMResourceDeleted:
 		s.drop(e.ID)
+	case *SCIMPolicySet:
+		s.policy = e.Policy
 	default:
 		return false
 	}
@@ -198,19 +201,25 @@ func (s *SCIM) store(r SCIMResource) {
 	if s.userOf == nil {
 		s.userOf = make(map[string]string)
 	}
-	before, _ := s.Find(false, r.ID)
-	delete(s.userOf, before.MemberID)
+	before, exists := s.Find(false, r.ID)
+	if exists && before.MemberID != r.MemberID {
+		s.detach(before)
+	}
 	s.userOf[r.MemberID] = r.ID
 	s.users = put(s.users, r, scimID)
 }
 
-func (s *SCIM) drop(id string) {
-	user, _ := s.Find(false, id)
+// detach takes a user from its member.
+func (s *SCIM) detach(user SCIMResource) {
 	if m, isMember := s.owner.members.FindID(user.MemberID); isMember {
 		s.owner.members.change(m.Email, func(m *Member) { m.FormerSCIMUser = user.key() })
 	}
-
 	delete(s.userOf, user.MemberID)
+}
+
+func (s *SCIM) drop(id string) {
+	user, _ := s.Find(false, id)
+	s.detach(user)
 	s.users = remove(s.users, id, scimID)
 	s.groups = remove(s.groups, id, scimID)
 }
@@ -228,10 +237,14 @@ func (s *SCIM) restoreEvents() (events []kb.Event) {
 // keepPresent gives a backup the present users and groups, since the provider sends only what changes from now on. The
 // members whom it has added or somebody has deactivated since come along, or a sign-in would add them as new ones.
 func (s *SCIM) keepPresent(present *SCIM, withhold func(name string) bool) {
+	if present.policy.Required {
+		s.policy = present.policy
+	}
+
 	isSame := func(a, b SCIMResource) bool { return a.ID == b.ID && a.Version == b.Version }
 	hasChanged := !slices.EqualFunc(s.users, present.users, isSame) ||
 		!slices.EqualFunc(s.groups, present.groups, isSame)
-	if hasChanged && withhold("scim") {
+	if hasChanged && withhold(SCIMName) {
 		s.users, s.groups, s.userOf = present.users, present.groups, present.userOf
 	}
 

@@ -120,6 +120,49 @@ func (s *SCIM) GroupsOf(m Member) (names []string) {
 	return names
 }
 
+// expandDenials returns all that a rule may deny the holder of some principals as. Whoever is in a provisioned group
+// under one name, as when a sign-in states its id, is in it under all its names, and in the groups around it.
+func (s *SCIM) expandDenials(principals []string) []string {
+	expand := func(principals []string) []string {
+		r, _ := s.owner.Expand(principals)
+		return union(r.Principals, r.DeniedAs)
+	}
+
+	all := expand(principals)
+	for more := s.groupsBehind(all); len(more) > 0; more = s.groupsBehind(all) {
+		all = expand(append(all, more...))
+	}
+
+	// Former names come last, because another group may have one of them now.
+	if former := without(s.aliasesOf(all), all); len(former) > 0 {
+		return expand(append(all, former...))
+	}
+	return all
+}
+
+// groupsBehind returns the provisioned groups that some sorted principals name, and do not include yet.
+func (s *SCIM) groupsBehind(principals []string) (groups []string) {
+	const prefix = kb.GroupPrefix + SCIMGroups
+
+	for _, p := range principals {
+		name, isGroup := strings.CutPrefix(p, kb.GroupPrefix)
+		if !isGroup {
+			continue
+		}
+
+		members := s.owner.groups.members[name]
+		at, _ := slices.BinarySearch(members, prefix)
+		for ; at < len(members) && strings.HasPrefix(members[at], prefix); at++ {
+			// An import has the group without its resource.
+			group, found := s.groupNamedBy(members[at])
+			if slices.Contains(group.Aliases, name) || !found && !kb.IsConnectorGroup(name) {
+				groups = append(groups, members[at])
+			}
+		}
+	}
+	return without(groups, principals)
+}
+
 // aliasesOf returns every name that the provisioned groups among some principals have had, as principals.
 func (s *SCIM) aliasesOf(principals []string) (aliases []string) {
 	for _, p := range principals {

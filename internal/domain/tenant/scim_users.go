@@ -33,21 +33,6 @@ func (s *SCIM) memberWithLogin(email string) (Member, bool) {
 // key is what the provider knows a user by.
 func (r SCIMResource) key() string { return cmp.Or(r.ExternalID, r.Name) }
 
-// findUnprovisioned returns the member whom a new user describes, by their address or their userName.
-func (s *SCIM) findUnprovisioned(r SCIMResource) (Member, bool) {
-	for _, address := range []string{r.Email, NormalizeEmail(r.Name)} {
-		m, found := s.owner.members.Find(address)
-
-		// Entra ID can give a newcomer a leaver's key. The link to the leaver's account then keeps the newcomer out.
-		account, _ := m.ownIdentity()
-		isReturning := m.FormerSCIMUser == r.key() && account.isLinked()
-		if found && !s.IsProvisioned(m) && (!m.Deactivated || isReturning) {
-			return m, true
-		}
-	}
-	return Member{}, false
-}
-
 // putUser decides what a new or changed user does to the members. It returns the id of the user's member.
 func (s *SCIM) putUser(
 	by Admin,
@@ -58,9 +43,7 @@ func (s *SCIM) putUser(
 	members := &s.owner.members
 	m, isMember := members.FindID(before.MemberID)
 
-	// Okta finds a leaver's user by the name that a newcomer has got, and activates it with the newcomer's id.
-	isReplaced := before.ExternalID != "" && r.ExternalID != "" && r.ExternalID != before.ExternalID
-	if before.Inactive && isReplaced && (!r.Inactive || strings.EqualFold(r.Name, before.Name)) {
+	if before.Inactive && !s.keepsMember(m, before, r) {
 		events, isMember = s.leaveGroups(m), false
 	}
 
@@ -115,11 +98,15 @@ func (s *SCIM) addMember(by Admin, to *Members, r SCIMResource, id string, now t
 		Deactivated: r.Inactive,
 	}
 
-	var grants []Grant
-	if p := s.owner.sso.provider; p != nil && p.DefaultRole != "" && len(to.owner.GrantsOf(m.Email)) == 0 {
-		grants = []Grant{{Role: p.DefaultRole}}
+	return to.AddMember(by, m, to.defaultGrants(m.Email), nil)
+}
+
+// defaultGrants returns the provider's default role, unless an admin has prepared roles for the address.
+func (ms *Members) defaultGrants(email string) []Grant {
+	if p := ms.owner.sso.provider; p != nil && p.DefaultRole != "" && len(ms.owner.GrantsOf(email)) == 0 {
+		return []Grant{{Role: p.DefaultRole}}
 	}
-	return to.AddMember(by, m, grants, nil)
+	return nil
 }
 
 var notInAddress = regexp.MustCompile(`[^\w.]+`)
@@ -128,6 +115,11 @@ var notInAddress = regexp.MustCompile(`[^\w.]+`)
 // the name in it.
 func invalidAddress(name, memberID string) string {
 	return strings.ToLower(fmt.Sprintf("%.230s@%.10s.invalid", notInAddress.ReplaceAllString(name, "-"), memberID))
+}
+
+// isPlaceholder reports whether an address is a member's [invalidAddress].
+func isPlaceholder(address, memberID string) bool {
+	return strings.HasSuffix(address, invalidAddress("", memberID))
 }
 
 // offboard decides to deactivate a member and to end their password, because the provider may later activate their user

@@ -19,6 +19,7 @@ type SSO struct {
 
 	provider *IdentityProvider // nil: the tenant has none of its own
 	policy   SSOPolicy
+	retired  []string // its earlier issuers, oldest first; replaced on change
 }
 
 // SSO returns the tenant's single sign-on.
@@ -110,6 +111,10 @@ func (s *SSO) hasPreset() bool { return s.provider != nil && s.provider.Preset !
 
 // MayReturn reports whether a sign-in could add a member again after their removal, as far as the tenant knows.
 func (s *SSO) MayReturn(m Member) bool {
+	if m.Deactivated || s.owner.scim.IsRequired() {
+		return false
+	}
+
 	user := s.owner.scim.UserOf(m)
 	return s.hasPreset() && (user.ID != "" && !user.Inactive || !m.confirmation().Time.IsZero())
 }

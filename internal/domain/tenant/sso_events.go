@@ -68,7 +68,7 @@ func (s *SSO) apply(event kb.Event) bool {
 				m.endSSOAccess()
 			}
 			m.Identities = append(slices.DeleteFunc(m.Identities, e.Identity.hasProviderOf), e.Identity)
-			members.addTokenSubject(m, e.Identity.Subject)
+			members.addTokenSubject(m, s.DataSubject(e.Identity))
 		})
 	case *IdentityConfirmed:
 		members.change(e.Email, func(m *Member) { m.setConfirmation(new(e.Confirmation)) })
@@ -76,6 +76,8 @@ func (s *SSO) apply(event kb.Event) bool {
 		members.change(e.Email, (*Member).endSSOAccess)
 	case *IdentitiesUnlinked:
 		members.change(e.Email, func(m *Member) { m.applyUnlink(e) })
+	case *IssuerRetired:
+		s.retired = append(slices.Clip(s.retired), e.Issuer)
 	case *SSOPolicySet:
 		s.applyPolicy(e.Policy)
 	default:

@@ -20,7 +20,7 @@ type Match struct {
 }
 
 // Match finds the member of an account: the one who is linked to it, or else the one who has its verified address and
-// no other account at that provider.
+// no other account at that provider. A [Leaver] is not found, and counts as deactivated.
 func (s *SSO) Match(i Identity) (match Match) {
 	members := &s.owner.members
 	hasAccount := func(m Member) bool {
@@ -28,15 +28,16 @@ func (s *SSO) Match(i Identity) (match Match) {
 		return stored.isLinked()
 	}
 
-	named, isNamed := members.Find(i.Email)
-	if !isNamed && i.Own && i.Email != "" {
-		named, isNamed = s.owner.scim.memberWithLogin(i.Email)
-	}
-
+	named, isNamed := s.memberStatedBy(i)
 	if m, found := members.Find(members.index[i.key()]); found {
 		match = Match{Member: m, Found: true}
-	} else if isNamed && !hasAccount(named) {
-		match = Match{Member: named, Found: true}
+	} else {
+		if isNamed && !hasAccount(named) {
+			match = Match{Member: named, Found: true}
+		}
+		if members.isKeptOut(i, match.Member) {
+			return Match{Member: Member{Deactivated: true}}
+		}
 	}
 
 	isAnothers := func(address string) bool {
@@ -52,6 +53,15 @@ func (s *SSO) Match(i Identity) (match Match) {
 		match.ForeignAddress = isAnothersName || slices.Contains(match.Member.FormerEmails, i.Email)
 	}
 	return match
+}
+
+// memberStatedBy looks up the member who has an account's verified address.
+func (s *SSO) memberStatedBy(i Identity) (Member, bool) {
+	m, found := s.owner.members.Find(i.Email)
+	if !found && i.Own && i.Email != "" {
+		return s.owner.scim.memberWithLogin(i.Email)
+	}
+	return m, found
 }
 
 // MatchToken is [SSO.Match] for a token that a caller has sent. Without a preset, one that has no verified address is not
@@ -70,6 +80,12 @@ func (s *SSO) RecordToken(i Identity, providerVersion int64, now time.Time) []kb
 	match := s.MatchToken(i)
 	if !match.Found || match.SubjectTaken || i.Own && !s.isCurrentVersion(providerVersion) {
 		return nil
+	}
+
+	// An older token may state an address that has since passed to somebody else.
+	if m, double, found := s.owner.scim.findDouble(i); found && !i.Issued.Before(double.Created.Truncate(time.Second)) {
+		merged, after := s.owner.scim.merge(m, double, now)
+		return append(merged, after.sso.RecordToken(i, providerVersion, now)...)
 	}
 
 	// What the server has heard itself is more complete: Okta, for one, leaves the groups out of its tokens.

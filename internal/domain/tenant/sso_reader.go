@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 )
 
 // readerClaims collects the principals of one reader before their groups are expanded.
@@ -13,6 +14,7 @@ type readerClaims struct {
 	allowed          []string
 	deniedAs         []string // count only in deny lists, and so do their groups
 	deniedAlone      []string // count only in deny lists, and their groups are somebody else's
+	periods          []string // count only in allow lists, and have no groups
 	groupsIncomplete bool
 }
 
@@ -29,12 +31,13 @@ func (s *SSO) Expand(principals, deniedAs []string, now time.Time) (kb.Reader, [
 
 		m, _ := s.MemberNamedBy(p)
 		s.addDenials(&claims, m)
-		if m.Deactivated {
+		if m.Deactivated || principal.IsQualified(p) { // only the tenant says whose a period is
 			claims.deniedAs = append(claims.deniedAs, p)
 			continue
 		}
 
 		claims.allowed = append(claims.allowed, p)
+		s.owner.addresses.addGrants(&claims, p, m)
 		if i, isConfirmed := s.Confirmed(m, now); isConfirmed {
 			claims.allowed = append(claims.allowed, i.principals()...)
 		}
@@ -44,11 +47,14 @@ func (s *SSO) Expand(principals, deniedAs []string, now time.Time) (kb.Reader, [
 		s.addDenials(&claims, m)
 	}
 
-	allowed, grants := s.owner.Expand(claims.allowed)
-	denied, _ := s.owner.Expand(append(claims.deniedAs, s.owner.scim.aliasesOf(allowed.Principals)...))
-	onlyDenied := slices.Concat(allowed.DeniedAs, denied.Principals, denied.DeniedAs, claims.deniedAlone)
+	s.owner.addresses.addDenials(&claims)
 
-	reader := kb.NewReader(allowed.Principals, without(onlyDenied, allowed.Principals)...)
+	allowed, grants := s.owner.Expand(claims.allowed)
+	held := slices.Concat(allowed.Principals, allowed.DeniedAs, claims.deniedAs)
+	denied := append(s.owner.scim.expandDenials(held), claims.deniedAlone...)
+
+	granted := s.owner.addresses.forAllowLists(allowed.Principals, &claims)
+	reader := kb.NewReader(granted, without(denied, granted)...)
 	reader.GroupsIncomplete = claims.groupsIncomplete
 	return reader, grants
 }

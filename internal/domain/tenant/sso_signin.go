@@ -56,6 +56,10 @@ func (s *SSO) admit(match Match, i Identity, defaultRole Role) (Admission, error
 		return Admission{}, err
 	}
 
+	if !match.Found && s.owner.scim.IsRequired() {
+		return Admission{}, notProvisionedError(i.Email)
+	}
+
 	a := Admission{Member: match.Member, IsNew: !match.Found}
 	if a.IsNew {
 		a.Member.Email = i.Email
@@ -106,6 +110,16 @@ func (s *SSO) StartSession(i Identity, c Confirmation, memberID string, session 
 	if !s.isCurrentVersion(c.ProviderVersion) {
 		return nil, SSOFailedError("The settings of single sign-on have just changed. Sign in again.")
 	}
+
+	if m, double, found := s.owner.scim.findDouble(i); found {
+		merged, after := s.owner.scim.merge(m, double, session.LastUsed)
+		started, err := after.sso.StartSession(i, c, memberID, session)
+		if err != nil {
+			return nil, err
+		}
+		return append(merged, started...), nil
+	}
+
 	a, err := s.admit(s.Match(i), i, s.provider.DefaultRole)
 	if err != nil {
 		return nil, err

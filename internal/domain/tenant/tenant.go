@@ -33,6 +33,7 @@ type Tenant struct {
 	members    Members
 	sso        SSO
 	scim       SCIM
+	addresses  Addresses
 	accounts   accountNames
 	llm        *LLM // nil: the server's LLM answers
 
@@ -64,6 +65,7 @@ func (t *Tenant) attachParts() *Tenant {
 	t.members.owner = t
 	t.sso.owner = t
 	t.scim.owner = t
+	t.addresses.owner = t
 	return t
 }
 
@@ -302,6 +304,10 @@ type image struct {
 	IdentityProvider *IdentityProvider `json:"identity_provider,omitempty"`
 	SSOPolicy        SSOPolicy         `json:"sso_policy,omitzero"`
 	SCIM             []SCIMResource    `json:"scim,omitempty"`
+	SCIMPolicy       SCIMPolicy        `json:"scim_policy,omitzero"`
+	RetiredIssuers   []string          `json:"retired_issuers,omitempty"`
+	Periods          []Period          `json:"address_periods,omitempty"`
+	Leavers          []Leaver          `json:"leavers,omitempty"`
 
 	Leaving  []DeletingFile      `json:"leaving_files,omitempty"`
 	FilesDue time.Time           `json:"files_due,omitzero"`
@@ -335,6 +341,10 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 	im.IdentityProvider = t.sso.provider
 	im.SSOPolicy = t.sso.policy
 	im.SCIM = slices.Concat(t.scim.users, t.scim.groups)
+	im.SCIMPolicy = t.scim.policy
+	im.RetiredIssuers = t.sso.retired
+	im.Periods = t.addresses.All()
+	im.Leavers = slices.Clone(t.members.leavers)
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
@@ -370,6 +380,12 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 	t.members.requireSecondFactor = im.RequireSecondFactor
 	t.sso.provider = im.IdentityProvider
 	t.sso.policy = im.SSOPolicy
+	t.sso.retired = im.RetiredIssuers
+	t.scim.policy = im.SCIMPolicy
+	t.members.leavers = im.Leavers
+	for _, p := range im.Periods {
+		t.addresses.store(p)
+	}
 	for id, members := range im.Groups {
 		t.groups.apply(id, members, nil)
 	}

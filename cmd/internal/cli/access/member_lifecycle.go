@@ -39,6 +39,17 @@ func printMember(out *output.Printer, m *granaryv1.Member) {
 		{"last sign-in", output.Time(m.GetLastSignInTime())},
 	}
 
+	for _, h := range m.GetEarlierHolders() {
+		label := "earlier holder"
+		if h.GetVacant() {
+			label = "vacancy"
+		}
+		pairs = append(pairs, [][2]string{
+			{label, h.GetPrincipal()},
+			{"  its grants are with", cmp.Or(h.GetMember(), "nobody")},
+		}...)
+	}
+
 	for _, i := range m.GetIdentities() {
 		groups := strings.Join(i.GetGroups(), ", ")
 		if i.GetGroupsIncomplete() {
@@ -67,6 +78,23 @@ with single sign-on or SCIM, where the address follows the identity provider.`,
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 			req := &granaryv1.UpdateMemberRequest{Name: args[0], Email: args[1]}
 			return updateField(ctx, s, out, req, "email", "updated")
+		}),
+	}
+}
+
+func newMemberMoveGrantsCmd(a *cmdutil.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "move-grants FROM MEMBER",
+		Short: "Give a member the documents of an address's earlier holders",
+		Long: `What access rules grant to an address stays with its holder when the address changes hands. This
+command moves those grants, in all knowledge bases. FROM is the address, for all its earlier holders, or
+one of those that "granary member show" lists.`,
+		Example: "  granary member move-grants kim@example.com kim@example.com\n" +
+			"  granary member move-grants 'user:kim@example.com#until-20270102-113446.120' lou@example.com",
+		Args: cmdutil.ExactArgs("FROM", "MEMBER"),
+		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
+			req := &granaryv1.UpdateMemberRequest{Name: args[1], GrantsFrom: args[0]}
+			return updateField(ctx, s, out, req, "grants_from", "the earlier grants are now with")
 		}),
 	}
 }

@@ -15,12 +15,14 @@ import (
 func newMemberPolicyCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy",
-		Short: "Show or set whether members need a second factor or single sign-on",
+		Short: "Show or set whether members need a second factor, single sign-on or SCIM",
 		Long: `Requiring a second factor ends the sessions of the members who have none. They set one up at their
 next sign-in. It does not apply to single sign-on or API keys.
 
 Requiring single sign-on ends the sessions and apps that began with a password. Exempt an admin who has
-one, so that somebody can sign in if the identity provider fails.`,
+one, so that somebody can sign in if the identity provider fails.
+
+Requiring SCIM keeps sign-ins from adding members. The present members stay, and admins can still invite.`,
 		Example: `  granary member policy --require-second-factor
   granary member policy --require-sso --exempt admin@example.com
   granary member policy --require-sso=false`,
@@ -29,6 +31,7 @@ one, so that somebody can sign in if the identity provider fails.`,
 	flags := cmd.Flags()
 	secondFactor := flags.Bool("require-second-factor", false, "require a second factor with every password")
 	sso := flags.Bool("require-sso", false, "require single sign-on, so that passwords stop working")
+	scim := flags.Bool("require-scim", false, "refuse the sign-in of anybody whom SCIM or an admin has not added")
 	exempt := flags.StringSlice(
 		"exempt",
 		nil,
@@ -38,12 +41,15 @@ one, so that somebody can sign in if the identity provider fails.`,
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		stored, err := cmdutil.Call(ctx, s, s.Members.GetSignInPolicy, &granaryv1.GetSignInPolicyRequest{})
 		changesSSO := flags.Changed("require-sso") || flags.Changed("exempt")
-		if err != nil || !changesSSO && !flags.Changed("require-second-factor") {
+		if err != nil || !changesSSO && !flags.Changed("require-second-factor") && !flags.Changed("require-scim") {
 			return showPolicy(out, stored.GetPolicy(), err)
 		}
 
 		policy := &granaryv1.SignInPolicy{RequireSecondFactor: stored.GetPolicy().GetRequireSecondFactor()}
 		cmdutil.Override(flags, "require-second-factor", &policy.RequireSecondFactor, *secondFactor)
+		if flags.Changed("require-scim") {
+			policy.RequireScim = scim
+		}
 		if changesSSO {
 			policy.Sso = cmp.Or(stored.GetPolicy().GetSso(), &granaryv1.SsoPolicy{})
 			cmdutil.Override(flags, "require-sso", &policy.Sso.Required, *sso)
@@ -63,6 +69,9 @@ func showPolicy(out *output.Printer, policy *granaryv1.SignInPolicy, err error) 
 		out.Printf("single sign-on required: %s\n", output.YesNo(policy.GetSso().GetRequired()))
 		if exempt := policy.GetSso().GetExemptMembers(); len(exempt) > 0 {
 			out.Printf("exempt: %s\n", strings.Join(exempt, ", "))
+		}
+		if policy.GetRequireScim() {
+			out.Printf("SCIM required: yes\n")
 		}
 	})
 }

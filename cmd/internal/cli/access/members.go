@@ -33,6 +33,7 @@ Access rules name a member as user:ADDRESS. Granary sends no mail: you pass the 
 		newMemberShowCmd(a),
 		newMemberUpdateCmd(a),
 		newMemberChangeAddressCmd(a),
+		newMemberMoveGrantsCmd(a),
 		newMemberRelinkCmd(a),
 		newMemberDeactivateCmd(a),
 		newMemberReactivateCmd(a),
@@ -104,7 +105,11 @@ func newMemberListCmd(a *cmdutil.App) *cobra.Command {
 				var rows [][]output.Cell
 				for _, m := range all.GetMembers() {
 					groups := strings.Join(slices.Concat(m.GetGroups(), m.GetProvisionedGroups()), ", ")
-					rows = append(rows, output.Cells(m.GetEmail(), grantTexts(m.GetGrants()), groups, memberStatus(m)))
+					status := memberStatus(m)
+					if len(m.GetEarlierHolders()) > 0 {
+						status += ", address had an earlier holder"
+					}
+					rows = append(rows, output.Cells(m.GetEmail(), grantTexts(m.GetGrants()), groups, status))
 				}
 				out.List(empty, []string{"ADDRESS", "ROLES", "GROUPS", "STATUS"}, rows)
 			})

@@ -168,6 +168,7 @@ func (ad *adder) copyFolderRule(ctx context.Context, from, to string) error {
 		KnowledgeBase: ad.kb,
 		Folder:        to,
 		Change:        &granaryv1.SetFolderAccessRequest_Access{Access: rule},
+		Copied:        true,
 		RequestId:     cmdutil.RequestID(),
 	})
 	if connect.CodeOf(err) == connect.CodePermissionDenied {

@@ -1166,7 +1166,10 @@ type SetFolderAccessRequest struct {
 	//	*SetFolderAccessRequest_Remove
 	Change isSetFolderAccessRequest_Change `protobuf_oneof:"change"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
+	// hands keeps the holder that it has there.
+	Copied        bool `protobuf:"varint,30,opt,name=copied,proto3" json:"copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1254,6 +1257,13 @@ func (x *SetFolderAccessRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *SetFolderAccessRequest) GetCopied() bool {
+	if x != nil {
+		return x.Copied
+	}
+	return false
 }
 
 type isSetFolderAccessRequest_Change interface {
@@ -1425,7 +1435,7 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x13ListFoldersResponse\x12,\n" +
 	"\afolders\x18\x01 \x03(\v2\x12.granary.v1.FolderR\afolders\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +
-	"\x06folder\x18\x03 \x01(\v2\x12.granary.v1.FolderR\x06folder\"\xef\x02\n" +
+	"\x06folder\x18\x03 \x01(\v2\x12.granary.v1.FolderR\x06folder\"\x87\x03\n" +
 	"\x16SetFolderAccessRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\"\n" +
 	"\x06folder\x18\x02 \x01(\tB\n" +
@@ -1435,7 +1445,8 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"accessEdit\x12!\n" +
 	"\x06remove\x18\x05 \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x06remove\x12'\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestIdB\x0f\n" +
+	"request_id\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12\x16\n" +
+	"\x06copied\x18\x1e \x01(\bR\x06copiedB\x0f\n" +
 	"\x06change\x12\x05\xbaH\x02\b\x01\"E\n" +
 	"\x17SetFolderAccessResponse\x12*\n" +
 	"\x06folder\x18\x01 \x01(\v2\x12.granary.v1.FolderR\x06folder2\xc9\x05\n" +

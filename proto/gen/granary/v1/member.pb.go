@@ -65,6 +65,8 @@ type Member struct {
 	ProvisionedGroups []string `protobuf:"bytes,26,rep,name=provisioned_groups,json=provisionedGroups,proto3" json:"provisioned_groups,omitempty"`
 	// What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
 	ScimAttributes string `protobuf:"bytes,27,opt,name=scim_attributes,json=scimAttributes,proto3" json:"scim_attributes,omitempty"`
+	// Who had the address before, oldest first. The member does not get what access rules granted to them.
+	EarlierHolders []*EarlierHolder `protobuf:"bytes,28,rep,name=earlier_holders,json=earlierHolders,proto3" json:"earlier_holders,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -225,6 +227,86 @@ func (x *Member) GetScimAttributes() string {
 	return ""
 }
 
+func (x *Member) GetEarlierHolders() []*EarlierHolder {
+	if x != nil {
+		return x.EarlierHolders
+	}
+	return nil
+}
+
+// A period in which an address was another member's, or nobody's.
+type EarlierHolder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The principal that names the period in access rules.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// When the period ended.
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// The address of the member who has its grants. Empty if nobody has them.
+	Member string `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// No member had the address in this period.
+	Vacant        bool `protobuf:"varint,4,opt,name=vacant,proto3" json:"vacant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EarlierHolder) Reset() {
+	*x = EarlierHolder{}
+	mi := &file_granary_v1_member_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EarlierHolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EarlierHolder) ProtoMessage() {}
+
+func (x *EarlierHolder) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EarlierHolder.ProtoReflect.Descriptor instead.
+func (*EarlierHolder) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *EarlierHolder) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *EarlierHolder) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *EarlierHolder) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *EarlierHolder) GetVacant() bool {
+	if x != nil {
+		return x.Vacant
+	}
+	return false
+}
+
 // A member's account at an identity provider.
 type MemberIdentity struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -246,7 +328,7 @@ type MemberIdentity struct {
 
 func (x *MemberIdentity) Reset() {
 	*x = MemberIdentity{}
-	mi := &file_granary_v1_member_proto_msgTypes[1]
+	mi := &file_granary_v1_member_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +340,7 @@ func (x *MemberIdentity) String() string {
 func (*MemberIdentity) ProtoMessage() {}
 
 func (x *MemberIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[1]
+	mi := &file_granary_v1_member_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +353,7 @@ func (x *MemberIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberIdentity.ProtoReflect.Descriptor instead.
 func (*MemberIdentity) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{1}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MemberIdentity) GetIssuer() string {
@@ -331,7 +413,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_granary_v1_member_proto_msgTypes[2]
+	mi := &file_granary_v1_member_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +425,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[2]
+	mi := &file_granary_v1_member_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +438,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Invitation) GetUrl() string {
@@ -393,7 +475,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_granary_v1_member_proto_msgTypes[3]
+	mi := &file_granary_v1_member_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +487,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[3]
+	mi := &file_granary_v1_member_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +500,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Session) GetToken() string {
@@ -455,7 +537,7 @@ type CreateMemberRequest struct {
 
 func (x *CreateMemberRequest) Reset() {
 	*x = CreateMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[4]
+	mi := &file_granary_v1_member_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -467,7 +549,7 @@ func (x *CreateMemberRequest) String() string {
 func (*CreateMemberRequest) ProtoMessage() {}
 
 func (x *CreateMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[4]
+	mi := &file_granary_v1_member_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -480,7 +562,7 @@ func (x *CreateMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMemberRequest.ProtoReflect.Descriptor instead.
 func (*CreateMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CreateMemberRequest) GetEmail() string {
@@ -538,7 +620,7 @@ type CreateMemberResponse struct {
 
 func (x *CreateMemberResponse) Reset() {
 	*x = CreateMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +632,7 @@ func (x *CreateMemberResponse) String() string {
 func (*CreateMemberResponse) ProtoMessage() {}
 
 func (x *CreateMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +645,7 @@ func (x *CreateMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMemberResponse.ProtoReflect.Descriptor instead.
 func (*CreateMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreateMemberResponse) GetMember() *Member {
@@ -603,7 +685,7 @@ type BatchCreateMembersRequest struct {
 
 func (x *BatchCreateMembersRequest) Reset() {
 	*x = BatchCreateMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +697,7 @@ func (x *BatchCreateMembersRequest) String() string {
 func (*BatchCreateMembersRequest) ProtoMessage() {}
 
 func (x *BatchCreateMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +710,7 @@ func (x *BatchCreateMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateMembersRequest.ProtoReflect.Descriptor instead.
 func (*BatchCreateMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BatchCreateMembersRequest) GetList() string {
@@ -677,7 +759,7 @@ type BatchCreateMembersResponse struct {
 
 func (x *BatchCreateMembersResponse) Reset() {
 	*x = BatchCreateMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +771,7 @@ func (x *BatchCreateMembersResponse) String() string {
 func (*BatchCreateMembersResponse) ProtoMessage() {}
 
 func (x *BatchCreateMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +784,7 @@ func (x *BatchCreateMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateMembersResponse.ProtoReflect.Descriptor instead.
 func (*BatchCreateMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BatchCreateMembersResponse) GetAdded() []*CreateMemberResponse {
@@ -732,7 +814,7 @@ type SkippedEntry struct {
 
 func (x *SkippedEntry) Reset() {
 	*x = SkippedEntry{}
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +826,7 @@ func (x *SkippedEntry) String() string {
 func (*SkippedEntry) ProtoMessage() {}
 
 func (x *SkippedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +839,7 @@ func (x *SkippedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkippedEntry.ProtoReflect.Descriptor instead.
 func (*SkippedEntry) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SkippedEntry) GetText() string {
@@ -791,7 +873,7 @@ type GetMemberRequest struct {
 
 func (x *GetMemberRequest) Reset() {
 	*x = GetMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +885,7 @@ func (x *GetMemberRequest) String() string {
 func (*GetMemberRequest) ProtoMessage() {}
 
 func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +898,7 @@ func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberRequest.ProtoReflect.Descriptor instead.
 func (*GetMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetMemberRequest) GetName() string {
@@ -835,7 +917,7 @@ type GetMemberResponse struct {
 
 func (x *GetMemberResponse) Reset() {
 	*x = GetMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +929,7 @@ func (x *GetMemberResponse) String() string {
 func (*GetMemberResponse) ProtoMessage() {}
 
 func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +942,7 @@ func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberResponse.ProtoReflect.Descriptor instead.
 func (*GetMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetMemberResponse) GetMember() *Member {
@@ -884,7 +966,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +978,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +991,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListMembersRequest) GetPageSize() int32 {
@@ -944,7 +1026,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1038,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1051,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -992,8 +1074,8 @@ type UpdateMemberRequest struct {
 	Name   string         `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Grants []*AccessGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	Groups []string       `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
-	// only deactivated.
+	// The fields to change: groups, and one of grants, role and role_in_scopes. Or else only one of
+	// email, deactivated and grants_from.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1006,14 +1088,17 @@ type UpdateMemberRequest struct {
 	// The new address. The member keeps their roles, groups, sessions and conversations.
 	Email string `protobuf:"bytes,8,opt,name=email,proto3" json:"email,omitempty"`
 	// Deactivating a member ends their sessions and apps, and a warning lists their API keys.
-	Deactivated   bool `protobuf:"varint,9,opt,name=deactivated,proto3" json:"deactivated,omitempty"`
+	Deactivated bool `protobuf:"varint,9,opt,name=deactivated,proto3" json:"deactivated,omitempty"`
+	// Moves to the member what access rules granted to earlier holders of an address: to all of them if this
+	// is the address, or to one if it is their principal.
+	GrantsFrom    string `protobuf:"bytes,10,opt,name=grants_from,json=grantsFrom,proto3" json:"grants_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateMemberRequest) Reset() {
 	*x = UpdateMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1110,7 @@ func (x *UpdateMemberRequest) String() string {
 func (*UpdateMemberRequest) ProtoMessage() {}
 
 func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1123,7 @@ func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberRequest.ProtoReflect.Descriptor instead.
 func (*UpdateMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateMemberRequest) GetName() string {
@@ -1104,6 +1189,13 @@ func (x *UpdateMemberRequest) GetDeactivated() bool {
 	return false
 }
 
+func (x *UpdateMemberRequest) GetGrantsFrom() string {
+	if x != nil {
+		return x.GrantsFrom
+	}
+	return ""
+}
+
 type UpdateMemberResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Member *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
@@ -1115,7 +1207,7 @@ type UpdateMemberResponse struct {
 
 func (x *UpdateMemberResponse) Reset() {
 	*x = UpdateMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1219,7 @@ func (x *UpdateMemberResponse) String() string {
 func (*UpdateMemberResponse) ProtoMessage() {}
 
 func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1232,7 @@ func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberResponse.ProtoReflect.Descriptor instead.
 func (*UpdateMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateMemberResponse) GetMember() *Member {
@@ -1171,7 +1263,7 @@ type ResetMemberPasswordRequest struct {
 
 func (x *ResetMemberPasswordRequest) Reset() {
 	*x = ResetMemberPasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1275,7 @@ func (x *ResetMemberPasswordRequest) String() string {
 func (*ResetMemberPasswordRequest) ProtoMessage() {}
 
 func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1288,7 @@ func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordRequest.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResetMemberPasswordRequest) GetName() string {
@@ -1230,7 +1322,7 @@ type ResetMemberPasswordResponse struct {
 
 func (x *ResetMemberPasswordResponse) Reset() {
 	*x = ResetMemberPasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1334,7 @@ func (x *ResetMemberPasswordResponse) String() string {
 func (*ResetMemberPasswordResponse) ProtoMessage() {}
 
 func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1347,7 @@ func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordResponse.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetMemberPasswordResponse) GetMember() *Member {
@@ -1284,7 +1376,7 @@ type ResetMemberSecondFactorRequest struct {
 
 func (x *ResetMemberSecondFactorRequest) Reset() {
 	*x = ResetMemberSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1388,7 @@ func (x *ResetMemberSecondFactorRequest) String() string {
 func (*ResetMemberSecondFactorRequest) ProtoMessage() {}
 
 func (x *ResetMemberSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1401,7 @@ func (x *ResetMemberSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMemberSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResetMemberSecondFactorRequest) GetName() string {
@@ -1335,7 +1427,7 @@ type ResetMemberSecondFactorResponse struct {
 
 func (x *ResetMemberSecondFactorResponse) Reset() {
 	*x = ResetMemberSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1439,7 @@ func (x *ResetMemberSecondFactorResponse) String() string {
 func (*ResetMemberSecondFactorResponse) ProtoMessage() {}
 
 func (x *ResetMemberSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1452,7 @@ func (x *ResetMemberSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMemberSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResetMemberSecondFactorResponse) GetMember() *Member {
@@ -1377,14 +1469,16 @@ type SignInPolicy struct {
 	// A member without a second factor gets no session until they have set one up.
 	RequireSecondFactor bool `protobuf:"varint,1,opt,name=require_second_factor,json=requireSecondFactor,proto3" json:"require_second_factor,omitempty"`
 	// If it is unset in an update, it stays as it is.
-	Sso           *SsoPolicy `protobuf:"bytes,2,opt,name=sso,proto3" json:"sso,omitempty"`
+	Sso *SsoPolicy `protobuf:"bytes,2,opt,name=sso,proto3" json:"sso,omitempty"`
+	// A sign-in adds no member, so only SCIM and admins do. If it is unset in an update, it stays as it is.
+	RequireScim   *bool `protobuf:"varint,3,opt,name=require_scim,json=requireScim,proto3,oneof" json:"require_scim,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignInPolicy) Reset() {
 	*x = SignInPolicy{}
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1490,7 @@ func (x *SignInPolicy) String() string {
 func (*SignInPolicy) ProtoMessage() {}
 
 func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1503,7 @@ func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInPolicy.ProtoReflect.Descriptor instead.
 func (*SignInPolicy) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SignInPolicy) GetRequireSecondFactor() bool {
@@ -1426,6 +1520,13 @@ func (x *SignInPolicy) GetSso() *SsoPolicy {
 	return nil
 }
 
+func (x *SignInPolicy) GetRequireScim() bool {
+	if x != nil && x.RequireScim != nil {
+		return *x.RequireScim
+	}
+	return false
+}
+
 // Whether members must use single sign-on.
 type SsoPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1439,7 +1540,7 @@ type SsoPolicy struct {
 
 func (x *SsoPolicy) Reset() {
 	*x = SsoPolicy{}
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1552,7 @@ func (x *SsoPolicy) String() string {
 func (*SsoPolicy) ProtoMessage() {}
 
 func (x *SsoPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1565,7 @@ func (x *SsoPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SsoPolicy.ProtoReflect.Descriptor instead.
 func (*SsoPolicy) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SsoPolicy) GetRequired() bool {
@@ -1499,7 +1600,7 @@ type RelinkMembersRequest struct {
 
 func (x *RelinkMembersRequest) Reset() {
 	*x = RelinkMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1612,7 @@ func (x *RelinkMembersRequest) String() string {
 func (*RelinkMembersRequest) ProtoMessage() {}
 
 func (x *RelinkMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1625,7 @@ func (x *RelinkMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelinkMembersRequest.ProtoReflect.Descriptor instead.
 func (*RelinkMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RelinkMembersRequest) GetMembers() isRelinkMembersRequest_Members {
@@ -1594,7 +1695,7 @@ type RelinkMembersResponse struct {
 
 func (x *RelinkMembersResponse) Reset() {
 	*x = RelinkMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1707,7 @@ func (x *RelinkMembersResponse) String() string {
 func (*RelinkMembersResponse) ProtoMessage() {}
 
 func (x *RelinkMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1720,7 @@ func (x *RelinkMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelinkMembersResponse.ProtoReflect.Descriptor instead.
 func (*RelinkMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RelinkMembersResponse) GetCount() int32 {
@@ -1637,7 +1738,7 @@ type GetSignInPolicyRequest struct {
 
 func (x *GetSignInPolicyRequest) Reset() {
 	*x = GetSignInPolicyRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1750,7 @@ func (x *GetSignInPolicyRequest) String() string {
 func (*GetSignInPolicyRequest) ProtoMessage() {}
 
 func (x *GetSignInPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1763,7 @@ func (x *GetSignInPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSignInPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetSignInPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
 }
 
 type GetSignInPolicyResponse struct {
@@ -1674,7 +1775,7 @@ type GetSignInPolicyResponse struct {
 
 func (x *GetSignInPolicyResponse) Reset() {
 	*x = GetSignInPolicyResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1686,7 +1787,7 @@ func (x *GetSignInPolicyResponse) String() string {
 func (*GetSignInPolicyResponse) ProtoMessage() {}
 
 func (x *GetSignInPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1699,7 +1800,7 @@ func (x *GetSignInPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSignInPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetSignInPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetSignInPolicyResponse) GetPolicy() *SignInPolicy {
@@ -1720,7 +1821,7 @@ type UpdateSignInPolicyRequest struct {
 
 func (x *UpdateSignInPolicyRequest) Reset() {
 	*x = UpdateSignInPolicyRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1833,7 @@ func (x *UpdateSignInPolicyRequest) String() string {
 func (*UpdateSignInPolicyRequest) ProtoMessage() {}
 
 func (x *UpdateSignInPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1846,7 @@ func (x *UpdateSignInPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSignInPolicyRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSignInPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateSignInPolicyRequest) GetPolicy() *SignInPolicy {
@@ -1771,7 +1872,7 @@ type UpdateSignInPolicyResponse struct {
 
 func (x *UpdateSignInPolicyResponse) Reset() {
 	*x = UpdateSignInPolicyResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1884,7 @@ func (x *UpdateSignInPolicyResponse) String() string {
 func (*UpdateSignInPolicyResponse) ProtoMessage() {}
 
 func (x *UpdateSignInPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1897,7 @@ func (x *UpdateSignInPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSignInPolicyResponse.ProtoReflect.Descriptor instead.
 func (*UpdateSignInPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UpdateSignInPolicyResponse) GetPolicy() *SignInPolicy {
@@ -1814,13 +1915,16 @@ type DeleteMemberRequest struct {
 	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Also revokes the keys in Member.api_keys.
 	RevokeApiKeys bool `protobuf:"varint,3,opt,name=revoke_api_keys,json=revokeApiKeys,proto3" json:"revoke_api_keys,omitempty"`
+	// Lets a deactivated member sign in as a new one afterwards. Otherwise they stay out until an admin or SCIM
+	// adds them again.
+	AllowReturn   bool `protobuf:"varint,30,opt,name=allow_return,json=allowReturn,proto3" json:"allow_return,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteMemberRequest) Reset() {
 	*x = DeleteMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[27]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1832,7 +1936,7 @@ func (x *DeleteMemberRequest) String() string {
 func (*DeleteMemberRequest) ProtoMessage() {}
 
 func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[27]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1845,7 +1949,7 @@ func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMemberRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteMemberRequest) GetName() string {
@@ -1869,6 +1973,13 @@ func (x *DeleteMemberRequest) GetRevokeApiKeys() bool {
 	return false
 }
 
+func (x *DeleteMemberRequest) GetAllowReturn() bool {
+	if x != nil {
+		return x.AllowReturn
+	}
+	return false
+}
+
 type SignInRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the tenant. Default: the server's auth.passwords.default_tenant.
@@ -1884,7 +1995,7 @@ type SignInRequest struct {
 
 func (x *SignInRequest) Reset() {
 	*x = SignInRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[28]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +2007,7 @@ func (x *SignInRequest) String() string {
 func (*SignInRequest) ProtoMessage() {}
 
 func (x *SignInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[28]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +2020,7 @@ func (x *SignInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInRequest.ProtoReflect.Descriptor instead.
 func (*SignInRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SignInRequest) GetTenant() string {
@@ -1949,7 +2060,7 @@ type SignInResponse struct {
 
 func (x *SignInResponse) Reset() {
 	*x = SignInResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[29]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2072,7 @@ func (x *SignInResponse) String() string {
 func (*SignInResponse) ProtoMessage() {}
 
 func (x *SignInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[29]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2085,7 @@ func (x *SignInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInResponse.ProtoReflect.Descriptor instead.
 func (*SignInResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SignInResponse) GetSession() *Session {
@@ -1993,7 +2104,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[30]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2116,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[30]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2129,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetInvitationRequest) GetToken() string {
@@ -2039,7 +2150,7 @@ type GetInvitationResponse struct {
 
 func (x *GetInvitationResponse) Reset() {
 	*x = GetInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[31]
+	mi := &file_granary_v1_member_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2162,7 @@ func (x *GetInvitationResponse) String() string {
 func (*GetInvitationResponse) ProtoMessage() {}
 
 func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[31]
+	mi := &file_granary_v1_member_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2175,7 @@ func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
 func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetInvitationResponse) GetTenant() string {
@@ -2096,7 +2207,7 @@ type AcceptInvitationRequest struct {
 
 func (x *AcceptInvitationRequest) Reset() {
 	*x = AcceptInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[32]
+	mi := &file_granary_v1_member_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2219,7 @@ func (x *AcceptInvitationRequest) String() string {
 func (*AcceptInvitationRequest) ProtoMessage() {}
 
 func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[32]
+	mi := &file_granary_v1_member_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2232,7 @@ func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AcceptInvitationRequest) GetToken() string {
@@ -2163,7 +2274,7 @@ type AcceptInvitationResponse struct {
 
 func (x *AcceptInvitationResponse) Reset() {
 	*x = AcceptInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[33]
+	mi := &file_granary_v1_member_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2286,7 @@ func (x *AcceptInvitationResponse) String() string {
 func (*AcceptInvitationResponse) ProtoMessage() {}
 
 func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[33]
+	mi := &file_granary_v1_member_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2299,7 @@ func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AcceptInvitationResponse) GetSession() *Session {
@@ -2222,7 +2333,7 @@ type ChangePasswordRequest struct {
 
 func (x *ChangePasswordRequest) Reset() {
 	*x = ChangePasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[34]
+	mi := &file_granary_v1_member_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2345,7 @@ func (x *ChangePasswordRequest) String() string {
 func (*ChangePasswordRequest) ProtoMessage() {}
 
 func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[34]
+	mi := &file_granary_v1_member_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2358,7 @@ func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordRequest.ProtoReflect.Descriptor instead.
 func (*ChangePasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangePasswordRequest) GetTenant() string {
@@ -2294,7 +2405,7 @@ type ChangePasswordResponse struct {
 
 func (x *ChangePasswordResponse) Reset() {
 	*x = ChangePasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[35]
+	mi := &file_granary_v1_member_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2417,7 @@ func (x *ChangePasswordResponse) String() string {
 func (*ChangePasswordResponse) ProtoMessage() {}
 
 func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[35]
+	mi := &file_granary_v1_member_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2430,7 @@ func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordResponse.ProtoReflect.Descriptor instead.
 func (*ChangePasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChangePasswordResponse) GetSession() *Session {
@@ -2343,7 +2454,7 @@ type PrepareSecondFactorRequest struct {
 
 func (x *PrepareSecondFactorRequest) Reset() {
 	*x = PrepareSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[36]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2466,7 @@ func (x *PrepareSecondFactorRequest) String() string {
 func (*PrepareSecondFactorRequest) ProtoMessage() {}
 
 func (x *PrepareSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[36]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2479,7 @@ func (x *PrepareSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*PrepareSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PrepareSecondFactorRequest) GetTenant() string {
@@ -2416,7 +2527,7 @@ type PrepareSecondFactorResponse struct {
 
 func (x *PrepareSecondFactorResponse) Reset() {
 	*x = PrepareSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[37]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2539,7 @@ func (x *PrepareSecondFactorResponse) String() string {
 func (*PrepareSecondFactorResponse) ProtoMessage() {}
 
 func (x *PrepareSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[37]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2552,7 @@ func (x *PrepareSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*PrepareSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PrepareSecondFactorResponse) GetId() string {
@@ -2484,7 +2595,7 @@ type NewSecondFactor struct {
 
 func (x *NewSecondFactor) Reset() {
 	*x = NewSecondFactor{}
-	mi := &file_granary_v1_member_proto_msgTypes[38]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2496,7 +2607,7 @@ func (x *NewSecondFactor) String() string {
 func (*NewSecondFactor) ProtoMessage() {}
 
 func (x *NewSecondFactor) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[38]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2509,7 +2620,7 @@ func (x *NewSecondFactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewSecondFactor.ProtoReflect.Descriptor instead.
 func (*NewSecondFactor) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NewSecondFactor) GetId() string {
@@ -2546,7 +2657,7 @@ type ChangeSecondFactorRequest struct {
 
 func (x *ChangeSecondFactorRequest) Reset() {
 	*x = ChangeSecondFactorRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[39]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2669,7 @@ func (x *ChangeSecondFactorRequest) String() string {
 func (*ChangeSecondFactorRequest) ProtoMessage() {}
 
 func (x *ChangeSecondFactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[39]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2682,7 @@ func (x *ChangeSecondFactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSecondFactorRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSecondFactorRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangeSecondFactorRequest) GetTenant() string {
@@ -2672,7 +2783,7 @@ type ChangeSecondFactorResponse struct {
 
 func (x *ChangeSecondFactorResponse) Reset() {
 	*x = ChangeSecondFactorResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[40]
+	mi := &file_granary_v1_member_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2795,7 @@ func (x *ChangeSecondFactorResponse) String() string {
 func (*ChangeSecondFactorResponse) ProtoMessage() {}
 
 func (x *ChangeSecondFactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[40]
+	mi := &file_granary_v1_member_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2808,7 @@ func (x *ChangeSecondFactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSecondFactorResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSecondFactorResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ChangeSecondFactorResponse) GetSession() *Session {
@@ -2724,7 +2835,7 @@ type BeginSingleSignOnRequest struct {
 
 func (x *BeginSingleSignOnRequest) Reset() {
 	*x = BeginSingleSignOnRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[41]
+	mi := &file_granary_v1_member_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2847,7 @@ func (x *BeginSingleSignOnRequest) String() string {
 func (*BeginSingleSignOnRequest) ProtoMessage() {}
 
 func (x *BeginSingleSignOnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[41]
+	mi := &file_granary_v1_member_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2860,7 @@ func (x *BeginSingleSignOnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSingleSignOnRequest.ProtoReflect.Descriptor instead.
 func (*BeginSingleSignOnRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BeginSingleSignOnRequest) GetTenant() string {
@@ -2771,7 +2882,7 @@ type BeginSingleSignOnResponse struct {
 
 func (x *BeginSingleSignOnResponse) Reset() {
 	*x = BeginSingleSignOnResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[42]
+	mi := &file_granary_v1_member_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2894,7 @@ func (x *BeginSingleSignOnResponse) String() string {
 func (*BeginSingleSignOnResponse) ProtoMessage() {}
 
 func (x *BeginSingleSignOnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[42]
+	mi := &file_granary_v1_member_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2907,7 @@ func (x *BeginSingleSignOnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSingleSignOnResponse.ProtoReflect.Descriptor instead.
 func (*BeginSingleSignOnResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{42}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BeginSingleSignOnResponse) GetAuthorizationUrl() string {
@@ -2824,7 +2935,7 @@ type FinishSingleSignOnRequest struct {
 
 func (x *FinishSingleSignOnRequest) Reset() {
 	*x = FinishSingleSignOnRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[43]
+	mi := &file_granary_v1_member_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2836,7 +2947,7 @@ func (x *FinishSingleSignOnRequest) String() string {
 func (*FinishSingleSignOnRequest) ProtoMessage() {}
 
 func (x *FinishSingleSignOnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[43]
+	mi := &file_granary_v1_member_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2849,7 +2960,7 @@ func (x *FinishSingleSignOnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSingleSignOnRequest.ProtoReflect.Descriptor instead.
 func (*FinishSingleSignOnRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{43}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FinishSingleSignOnRequest) GetAttempt() string {
@@ -2875,7 +2986,7 @@ type FinishSingleSignOnResponse struct {
 
 func (x *FinishSingleSignOnResponse) Reset() {
 	*x = FinishSingleSignOnResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[44]
+	mi := &file_granary_v1_member_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +2998,7 @@ func (x *FinishSingleSignOnResponse) String() string {
 func (*FinishSingleSignOnResponse) ProtoMessage() {}
 
 func (x *FinishSingleSignOnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[44]
+	mi := &file_granary_v1_member_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3011,7 @@ func (x *FinishSingleSignOnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSingleSignOnResponse.ProtoReflect.Descriptor instead.
 func (*FinishSingleSignOnResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{44}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FinishSingleSignOnResponse) GetSession() *Session {
@@ -2920,7 +3031,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[45]
+	mi := &file_granary_v1_member_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +3043,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[45]
+	mi := &file_granary_v1_member_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3056,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{45}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -2970,7 +3081,7 @@ type SourceAccount struct {
 
 func (x *SourceAccount) Reset() {
 	*x = SourceAccount{}
-	mi := &file_granary_v1_member_proto_msgTypes[46]
+	mi := &file_granary_v1_member_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3093,7 @@ func (x *SourceAccount) String() string {
 func (*SourceAccount) ProtoMessage() {}
 
 func (x *SourceAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[46]
+	mi := &file_granary_v1_member_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3106,7 @@ func (x *SourceAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceAccount.ProtoReflect.Descriptor instead.
 func (*SourceAccount) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{46}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SourceAccount) GetId() string {
@@ -3033,7 +3144,7 @@ type ListSourceAccountsRequest struct {
 
 func (x *ListSourceAccountsRequest) Reset() {
 	*x = ListSourceAccountsRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[47]
+	mi := &file_granary_v1_member_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3156,7 @@ func (x *ListSourceAccountsRequest) String() string {
 func (*ListSourceAccountsRequest) ProtoMessage() {}
 
 func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[47]
+	mi := &file_granary_v1_member_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3169,7 @@ func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{47}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListSourceAccountsRequest) GetPageSize() int32 {
@@ -3093,7 +3204,7 @@ type ListSourceAccountsResponse struct {
 
 func (x *ListSourceAccountsResponse) Reset() {
 	*x = ListSourceAccountsResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[48]
+	mi := &file_granary_v1_member_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3216,7 @@ func (x *ListSourceAccountsResponse) String() string {
 func (*ListSourceAccountsResponse) ProtoMessage() {}
 
 func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[48]
+	mi := &file_granary_v1_member_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3229,7 @@ func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{48}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListSourceAccountsResponse) GetAccounts() []*SourceAccount {
@@ -3150,7 +3261,7 @@ type LinkSourceAccountRequest struct {
 
 func (x *LinkSourceAccountRequest) Reset() {
 	*x = LinkSourceAccountRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[49]
+	mi := &file_granary_v1_member_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3273,7 @@ func (x *LinkSourceAccountRequest) String() string {
 func (*LinkSourceAccountRequest) ProtoMessage() {}
 
 func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[49]
+	mi := &file_granary_v1_member_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3286,7 @@ func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkSourceAccountRequest.ProtoReflect.Descriptor instead.
 func (*LinkSourceAccountRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{49}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LinkSourceAccountRequest) GetAccount() string {
@@ -3204,7 +3315,7 @@ var File_granary_v1_member_proto protoreflect.FileDescriptor
 const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/member.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xf2\x05\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xb6\x06\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12/\n" +
@@ -3227,7 +3338,13 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\vdeactivated\x18\x18 \x01(\bR\vdeactivated\x12 \n" +
 	"\vprovisioned\x18\x19 \x01(\bR\vprovisioned\x12-\n" +
 	"\x12provisioned_groups\x18\x1a \x03(\tR\x11provisionedGroups\x12'\n" +
-	"\x0fscim_attributes\x18\x1b \x01(\tR\x0escimAttributes\"\xda\x01\n" +
+	"\x0fscim_attributes\x18\x1b \x01(\tR\x0escimAttributes\x12B\n" +
+	"\x0fearlier_holders\x18\x1c \x03(\v2\x19.granary.v1.EarlierHolderR\x0eearlierHolders\"\x94\x01\n" +
+	"\rEarlierHolder\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x125\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\tR\x06member\x12\x16\n" +
+	"\x06vacant\x18\x04 \x01(\bR\x06vacant\"\xda\x01\n" +
 	"\x0eMemberIdentity\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -3287,7 +3404,7 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x05query\x18\xf4\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x05query\"k\n" +
 	"\x13ListMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.granary.v1.MemberR\amembers\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x85\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb0\x03\n" +
 	"\x13UpdateMemberRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\x129\n" +
@@ -3300,7 +3417,10 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x04role\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18\x10R\x04role\x12#\n" +
 	"\rall_documents\x18\a \x01(\bR\fallDocuments\x12\x1e\n" +
 	"\x05email\x18\b \x01(\tB\b\xbaH\x05r\x03(\xfa\x01R\x05email\x12 \n" +
-	"\vdeactivated\x18\t \x01(\bR\vdeactivated\"^\n" +
+	"\vdeactivated\x18\t \x01(\bR\vdeactivated\x12)\n" +
+	"\vgrants_from\x18\n" +
+	" \x01(\tB\b\xbaH\x05r\x03(\xac\x02R\n" +
+	"grantsFrom\"^\n" +
 	"\x14UpdateMemberResponse\x12*\n" +
 	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xba\x01\n" +
@@ -3321,10 +3441,12 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
 	"\x1fResetMemberSecondFactorResponse\x12*\n" +
-	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"k\n" +
+	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"\xa4\x01\n" +
 	"\fSignInPolicy\x122\n" +
 	"\x15require_second_factor\x18\x01 \x01(\bR\x13requireSecondFactor\x12'\n" +
-	"\x03sso\x18\x02 \x01(\v2\x15.granary.v1.SsoPolicyR\x03sso\"X\n" +
+	"\x03sso\x18\x02 \x01(\v2\x15.granary.v1.SsoPolicyR\x03sso\x12&\n" +
+	"\frequire_scim\x18\x03 \x01(\bH\x00R\vrequireScim\x88\x01\x01B\x0f\n" +
+	"\r_require_scim\"X\n" +
 	"\tSsoPolicy\x12\x1a\n" +
 	"\brequired\x18\x01 \x01(\bR\brequired\x12/\n" +
 	"\x0eexempt_members\x18\x02 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10dR\rexemptMembers\"\xb5\x01\n" +
@@ -3346,13 +3468,14 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"N\n" +
 	"\x1aUpdateSignInPolicyResponse\x120\n" +
-	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyR\x06policy\"\x86\x01\n" +
+	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyR\x06policy\"\xa9\x01\n" +
 	"\x13DeleteMemberRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\x12'\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12&\n" +
-	"\x0frevoke_api_keys\x18\x03 \x01(\bR\rrevokeApiKeys\"\x9e\x01\n" +
+	"\x0frevoke_api_keys\x18\x03 \x01(\bR\rrevokeApiKeys\x12!\n" +
+	"\fallow_return\x18\x1e \x01(\bR\vallowReturn\"\x9e\x01\n" +
 	"\rSignInRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12 \n" +
 	"\x05email\x18\x02 \x01(\tB\n" +
@@ -3483,151 +3606,154 @@ func file_granary_v1_member_proto_rawDescGZIP() []byte {
 	return file_granary_v1_member_proto_rawDescData
 }
 
-var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_granary_v1_member_proto_goTypes = []any{
 	(*Member)(nil),                          // 0: granary.v1.Member
-	(*MemberIdentity)(nil),                  // 1: granary.v1.MemberIdentity
-	(*Invitation)(nil),                      // 2: granary.v1.Invitation
-	(*Session)(nil),                         // 3: granary.v1.Session
-	(*CreateMemberRequest)(nil),             // 4: granary.v1.CreateMemberRequest
-	(*CreateMemberResponse)(nil),            // 5: granary.v1.CreateMemberResponse
-	(*BatchCreateMembersRequest)(nil),       // 6: granary.v1.BatchCreateMembersRequest
-	(*BatchCreateMembersResponse)(nil),      // 7: granary.v1.BatchCreateMembersResponse
-	(*SkippedEntry)(nil),                    // 8: granary.v1.SkippedEntry
-	(*GetMemberRequest)(nil),                // 9: granary.v1.GetMemberRequest
-	(*GetMemberResponse)(nil),               // 10: granary.v1.GetMemberResponse
-	(*ListMembersRequest)(nil),              // 11: granary.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),             // 12: granary.v1.ListMembersResponse
-	(*UpdateMemberRequest)(nil),             // 13: granary.v1.UpdateMemberRequest
-	(*UpdateMemberResponse)(nil),            // 14: granary.v1.UpdateMemberResponse
-	(*ResetMemberPasswordRequest)(nil),      // 15: granary.v1.ResetMemberPasswordRequest
-	(*ResetMemberPasswordResponse)(nil),     // 16: granary.v1.ResetMemberPasswordResponse
-	(*ResetMemberSecondFactorRequest)(nil),  // 17: granary.v1.ResetMemberSecondFactorRequest
-	(*ResetMemberSecondFactorResponse)(nil), // 18: granary.v1.ResetMemberSecondFactorResponse
-	(*SignInPolicy)(nil),                    // 19: granary.v1.SignInPolicy
-	(*SsoPolicy)(nil),                       // 20: granary.v1.SsoPolicy
-	(*RelinkMembersRequest)(nil),            // 21: granary.v1.RelinkMembersRequest
-	(*RelinkMembersResponse)(nil),           // 22: granary.v1.RelinkMembersResponse
-	(*GetSignInPolicyRequest)(nil),          // 23: granary.v1.GetSignInPolicyRequest
-	(*GetSignInPolicyResponse)(nil),         // 24: granary.v1.GetSignInPolicyResponse
-	(*UpdateSignInPolicyRequest)(nil),       // 25: granary.v1.UpdateSignInPolicyRequest
-	(*UpdateSignInPolicyResponse)(nil),      // 26: granary.v1.UpdateSignInPolicyResponse
-	(*DeleteMemberRequest)(nil),             // 27: granary.v1.DeleteMemberRequest
-	(*SignInRequest)(nil),                   // 28: granary.v1.SignInRequest
-	(*SignInResponse)(nil),                  // 29: granary.v1.SignInResponse
-	(*GetInvitationRequest)(nil),            // 30: granary.v1.GetInvitationRequest
-	(*GetInvitationResponse)(nil),           // 31: granary.v1.GetInvitationResponse
-	(*AcceptInvitationRequest)(nil),         // 32: granary.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil),        // 33: granary.v1.AcceptInvitationResponse
-	(*ChangePasswordRequest)(nil),           // 34: granary.v1.ChangePasswordRequest
-	(*ChangePasswordResponse)(nil),          // 35: granary.v1.ChangePasswordResponse
-	(*PrepareSecondFactorRequest)(nil),      // 36: granary.v1.PrepareSecondFactorRequest
-	(*PrepareSecondFactorResponse)(nil),     // 37: granary.v1.PrepareSecondFactorResponse
-	(*NewSecondFactor)(nil),                 // 38: granary.v1.NewSecondFactor
-	(*ChangeSecondFactorRequest)(nil),       // 39: granary.v1.ChangeSecondFactorRequest
-	(*ChangeSecondFactorResponse)(nil),      // 40: granary.v1.ChangeSecondFactorResponse
-	(*BeginSingleSignOnRequest)(nil),        // 41: granary.v1.BeginSingleSignOnRequest
-	(*BeginSingleSignOnResponse)(nil),       // 42: granary.v1.BeginSingleSignOnResponse
-	(*FinishSingleSignOnRequest)(nil),       // 43: granary.v1.FinishSingleSignOnRequest
-	(*FinishSingleSignOnResponse)(nil),      // 44: granary.v1.FinishSingleSignOnResponse
-	(*SignOutRequest)(nil),                  // 45: granary.v1.SignOutRequest
-	(*SourceAccount)(nil),                   // 46: granary.v1.SourceAccount
-	(*ListSourceAccountsRequest)(nil),       // 47: granary.v1.ListSourceAccountsRequest
-	(*ListSourceAccountsResponse)(nil),      // 48: granary.v1.ListSourceAccountsResponse
-	(*LinkSourceAccountRequest)(nil),        // 49: granary.v1.LinkSourceAccountRequest
-	(*AccessGrant)(nil),                     // 50: granary.v1.AccessGrant
-	(*timestamppb.Timestamp)(nil),           // 51: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),             // 52: google.protobuf.Duration
-	(*fieldmaskpb.FieldMask)(nil),           // 53: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                   // 54: google.protobuf.Empty
+	(*EarlierHolder)(nil),                   // 1: granary.v1.EarlierHolder
+	(*MemberIdentity)(nil),                  // 2: granary.v1.MemberIdentity
+	(*Invitation)(nil),                      // 3: granary.v1.Invitation
+	(*Session)(nil),                         // 4: granary.v1.Session
+	(*CreateMemberRequest)(nil),             // 5: granary.v1.CreateMemberRequest
+	(*CreateMemberResponse)(nil),            // 6: granary.v1.CreateMemberResponse
+	(*BatchCreateMembersRequest)(nil),       // 7: granary.v1.BatchCreateMembersRequest
+	(*BatchCreateMembersResponse)(nil),      // 8: granary.v1.BatchCreateMembersResponse
+	(*SkippedEntry)(nil),                    // 9: granary.v1.SkippedEntry
+	(*GetMemberRequest)(nil),                // 10: granary.v1.GetMemberRequest
+	(*GetMemberResponse)(nil),               // 11: granary.v1.GetMemberResponse
+	(*ListMembersRequest)(nil),              // 12: granary.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),             // 13: granary.v1.ListMembersResponse
+	(*UpdateMemberRequest)(nil),             // 14: granary.v1.UpdateMemberRequest
+	(*UpdateMemberResponse)(nil),            // 15: granary.v1.UpdateMemberResponse
+	(*ResetMemberPasswordRequest)(nil),      // 16: granary.v1.ResetMemberPasswordRequest
+	(*ResetMemberPasswordResponse)(nil),     // 17: granary.v1.ResetMemberPasswordResponse
+	(*ResetMemberSecondFactorRequest)(nil),  // 18: granary.v1.ResetMemberSecondFactorRequest
+	(*ResetMemberSecondFactorResponse)(nil), // 19: granary.v1.ResetMemberSecondFactorResponse
+	(*SignInPolicy)(nil),                    // 20: granary.v1.SignInPolicy
+	(*SsoPolicy)(nil),                       // 21: granary.v1.SsoPolicy
+	(*RelinkMembersRequest)(nil),            // 22: granary.v1.RelinkMembersRequest
+	(*RelinkMembersResponse)(nil),           // 23: granary.v1.RelinkMembersResponse
+	(*GetSignInPolicyRequest)(nil),          // 24: granary.v1.GetSignInPolicyRequest
+	(*GetSignInPolicyResponse)(nil),         // 25: granary.v1.GetSignInPolicyResponse
+	(*UpdateSignInPolicyRequest)(nil),       // 26: granary.v1.UpdateSignInPolicyRequest
+	(*UpdateSignInPolicyResponse)(nil),      // 27: granary.v1.UpdateSignInPolicyResponse
+	(*DeleteMemberRequest)(nil),             // 28: granary.v1.DeleteMemberRequest
+	(*SignInRequest)(nil),                   // 29: granary.v1.SignInRequest
+	(*SignInResponse)(nil),                  // 30: granary.v1.SignInResponse
+	(*GetInvitationRequest)(nil),            // 31: granary.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),           // 32: granary.v1.GetInvitationResponse
+	(*AcceptInvitationRequest)(nil),         // 33: granary.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil),        // 34: granary.v1.AcceptInvitationResponse
+	(*ChangePasswordRequest)(nil),           // 35: granary.v1.ChangePasswordRequest
+	(*ChangePasswordResponse)(nil),          // 36: granary.v1.ChangePasswordResponse
+	(*PrepareSecondFactorRequest)(nil),      // 37: granary.v1.PrepareSecondFactorRequest
+	(*PrepareSecondFactorResponse)(nil),     // 38: granary.v1.PrepareSecondFactorResponse
+	(*NewSecondFactor)(nil),                 // 39: granary.v1.NewSecondFactor
+	(*ChangeSecondFactorRequest)(nil),       // 40: granary.v1.ChangeSecondFactorRequest
+	(*ChangeSecondFactorResponse)(nil),      // 41: granary.v1.ChangeSecondFactorResponse
+	(*BeginSingleSignOnRequest)(nil),        // 42: granary.v1.BeginSingleSignOnRequest
+	(*BeginSingleSignOnResponse)(nil),       // 43: granary.v1.BeginSingleSignOnResponse
+	(*FinishSingleSignOnRequest)(nil),       // 44: granary.v1.FinishSingleSignOnRequest
+	(*FinishSingleSignOnResponse)(nil),      // 45: granary.v1.FinishSingleSignOnResponse
+	(*SignOutRequest)(nil),                  // 46: granary.v1.SignOutRequest
+	(*SourceAccount)(nil),                   // 47: granary.v1.SourceAccount
+	(*ListSourceAccountsRequest)(nil),       // 48: granary.v1.ListSourceAccountsRequest
+	(*ListSourceAccountsResponse)(nil),      // 49: granary.v1.ListSourceAccountsResponse
+	(*LinkSourceAccountRequest)(nil),        // 50: granary.v1.LinkSourceAccountRequest
+	(*AccessGrant)(nil),                     // 51: granary.v1.AccessGrant
+	(*timestamppb.Timestamp)(nil),           // 52: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),             // 53: google.protobuf.Duration
+	(*fieldmaskpb.FieldMask)(nil),           // 54: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                   // 55: google.protobuf.Empty
 }
 var file_granary_v1_member_proto_depIdxs = []int32{
-	50, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
-	51, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
-	51, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
-	51, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
-	1,  // 4: granary.v1.Member.identities:type_name -> granary.v1.MemberIdentity
-	51, // 5: granary.v1.MemberIdentity.expire_time:type_name -> google.protobuf.Timestamp
-	51, // 6: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
-	51, // 7: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
-	50, // 8: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	52, // 9: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	0,  // 10: granary.v1.CreateMemberResponse.member:type_name -> granary.v1.Member
-	2,  // 11: granary.v1.CreateMemberResponse.invitation:type_name -> granary.v1.Invitation
-	50, // 12: granary.v1.BatchCreateMembersRequest.grants:type_name -> granary.v1.AccessGrant
-	52, // 13: granary.v1.BatchCreateMembersRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	5,  // 14: granary.v1.BatchCreateMembersResponse.added:type_name -> granary.v1.CreateMemberResponse
-	8,  // 15: granary.v1.BatchCreateMembersResponse.skipped:type_name -> granary.v1.SkippedEntry
-	0,  // 16: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
-	0,  // 17: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
-	50, // 18: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	53, // 19: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
-	0,  // 20: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
-	52, // 21: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	0,  // 22: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
-	2,  // 23: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
-	0,  // 24: granary.v1.ResetMemberSecondFactorResponse.member:type_name -> granary.v1.Member
-	20, // 25: granary.v1.SignInPolicy.sso:type_name -> granary.v1.SsoPolicy
-	19, // 26: granary.v1.GetSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
-	19, // 27: granary.v1.UpdateSignInPolicyRequest.policy:type_name -> granary.v1.SignInPolicy
-	19, // 28: granary.v1.UpdateSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
-	3,  // 29: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
-	38, // 30: granary.v1.AcceptInvitationRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
-	3,  // 31: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
-	3,  // 32: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
-	38, // 33: granary.v1.ChangeSecondFactorRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
-	3,  // 34: granary.v1.ChangeSecondFactorResponse.session:type_name -> granary.v1.Session
-	3,  // 35: granary.v1.FinishSingleSignOnResponse.session:type_name -> granary.v1.Session
-	46, // 36: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
-	4,  // 37: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
-	6,  // 38: granary.v1.MemberService.BatchCreateMembers:input_type -> granary.v1.BatchCreateMembersRequest
-	9,  // 39: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
-	11, // 40: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
-	13, // 41: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
-	15, // 42: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
-	17, // 43: granary.v1.MemberService.ResetMemberSecondFactor:input_type -> granary.v1.ResetMemberSecondFactorRequest
-	27, // 44: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
-	21, // 45: granary.v1.MemberService.RelinkMembers:input_type -> granary.v1.RelinkMembersRequest
-	23, // 46: granary.v1.MemberService.GetSignInPolicy:input_type -> granary.v1.GetSignInPolicyRequest
-	25, // 47: granary.v1.MemberService.UpdateSignInPolicy:input_type -> granary.v1.UpdateSignInPolicyRequest
-	47, // 48: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
-	49, // 49: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
-	28, // 50: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
-	30, // 51: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
-	32, // 52: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
-	34, // 53: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
-	36, // 54: granary.v1.SessionService.PrepareSecondFactor:input_type -> granary.v1.PrepareSecondFactorRequest
-	39, // 55: granary.v1.SessionService.ChangeSecondFactor:input_type -> granary.v1.ChangeSecondFactorRequest
-	41, // 56: granary.v1.SessionService.BeginSingleSignOn:input_type -> granary.v1.BeginSingleSignOnRequest
-	43, // 57: granary.v1.SessionService.FinishSingleSignOn:input_type -> granary.v1.FinishSingleSignOnRequest
-	45, // 58: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
-	5,  // 59: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
-	7,  // 60: granary.v1.MemberService.BatchCreateMembers:output_type -> granary.v1.BatchCreateMembersResponse
-	10, // 61: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
-	12, // 62: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
-	14, // 63: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
-	16, // 64: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
-	18, // 65: granary.v1.MemberService.ResetMemberSecondFactor:output_type -> granary.v1.ResetMemberSecondFactorResponse
-	54, // 66: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
-	22, // 67: granary.v1.MemberService.RelinkMembers:output_type -> granary.v1.RelinkMembersResponse
-	24, // 68: granary.v1.MemberService.GetSignInPolicy:output_type -> granary.v1.GetSignInPolicyResponse
-	26, // 69: granary.v1.MemberService.UpdateSignInPolicy:output_type -> granary.v1.UpdateSignInPolicyResponse
-	48, // 70: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
-	54, // 71: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
-	29, // 72: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
-	31, // 73: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
-	33, // 74: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
-	35, // 75: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
-	37, // 76: granary.v1.SessionService.PrepareSecondFactor:output_type -> granary.v1.PrepareSecondFactorResponse
-	40, // 77: granary.v1.SessionService.ChangeSecondFactor:output_type -> granary.v1.ChangeSecondFactorResponse
-	42, // 78: granary.v1.SessionService.BeginSingleSignOn:output_type -> granary.v1.BeginSingleSignOnResponse
-	44, // 79: granary.v1.SessionService.FinishSingleSignOn:output_type -> granary.v1.FinishSingleSignOnResponse
-	54, // 80: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
-	59, // [59:81] is the sub-list for method output_type
-	37, // [37:59] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	51, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
+	52, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
+	52, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
+	52, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
+	2,  // 4: granary.v1.Member.identities:type_name -> granary.v1.MemberIdentity
+	1,  // 5: granary.v1.Member.earlier_holders:type_name -> granary.v1.EarlierHolder
+	52, // 6: granary.v1.EarlierHolder.end_time:type_name -> google.protobuf.Timestamp
+	52, // 7: granary.v1.MemberIdentity.expire_time:type_name -> google.protobuf.Timestamp
+	52, // 8: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
+	52, // 9: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
+	51, // 10: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	53, // 11: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	0,  // 12: granary.v1.CreateMemberResponse.member:type_name -> granary.v1.Member
+	3,  // 13: granary.v1.CreateMemberResponse.invitation:type_name -> granary.v1.Invitation
+	51, // 14: granary.v1.BatchCreateMembersRequest.grants:type_name -> granary.v1.AccessGrant
+	53, // 15: granary.v1.BatchCreateMembersRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	6,  // 16: granary.v1.BatchCreateMembersResponse.added:type_name -> granary.v1.CreateMemberResponse
+	9,  // 17: granary.v1.BatchCreateMembersResponse.skipped:type_name -> granary.v1.SkippedEntry
+	0,  // 18: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
+	0,  // 19: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
+	51, // 20: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	54, // 21: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
+	0,  // 22: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
+	53, // 23: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	0,  // 24: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
+	3,  // 25: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
+	0,  // 26: granary.v1.ResetMemberSecondFactorResponse.member:type_name -> granary.v1.Member
+	21, // 27: granary.v1.SignInPolicy.sso:type_name -> granary.v1.SsoPolicy
+	20, // 28: granary.v1.GetSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	20, // 29: granary.v1.UpdateSignInPolicyRequest.policy:type_name -> granary.v1.SignInPolicy
+	20, // 30: granary.v1.UpdateSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	4,  // 31: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
+	39, // 32: granary.v1.AcceptInvitationRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	4,  // 33: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
+	4,  // 34: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
+	39, // 35: granary.v1.ChangeSecondFactorRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	4,  // 36: granary.v1.ChangeSecondFactorResponse.session:type_name -> granary.v1.Session
+	4,  // 37: granary.v1.FinishSingleSignOnResponse.session:type_name -> granary.v1.Session
+	47, // 38: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
+	5,  // 39: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
+	7,  // 40: granary.v1.MemberService.BatchCreateMembers:input_type -> granary.v1.BatchCreateMembersRequest
+	10, // 41: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
+	12, // 42: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
+	14, // 43: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
+	16, // 44: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
+	18, // 45: granary.v1.MemberService.ResetMemberSecondFactor:input_type -> granary.v1.ResetMemberSecondFactorRequest
+	28, // 46: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
+	22, // 47: granary.v1.MemberService.RelinkMembers:input_type -> granary.v1.RelinkMembersRequest
+	24, // 48: granary.v1.MemberService.GetSignInPolicy:input_type -> granary.v1.GetSignInPolicyRequest
+	26, // 49: granary.v1.MemberService.UpdateSignInPolicy:input_type -> granary.v1.UpdateSignInPolicyRequest
+	48, // 50: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
+	50, // 51: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
+	29, // 52: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
+	31, // 53: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
+	33, // 54: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
+	35, // 55: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
+	37, // 56: granary.v1.SessionService.PrepareSecondFactor:input_type -> granary.v1.PrepareSecondFactorRequest
+	40, // 57: granary.v1.SessionService.ChangeSecondFactor:input_type -> granary.v1.ChangeSecondFactorRequest
+	42, // 58: granary.v1.SessionService.BeginSingleSignOn:input_type -> granary.v1.BeginSingleSignOnRequest
+	44, // 59: granary.v1.SessionService.FinishSingleSignOn:input_type -> granary.v1.FinishSingleSignOnRequest
+	46, // 60: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
+	6,  // 61: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
+	8,  // 62: granary.v1.MemberService.BatchCreateMembers:output_type -> granary.v1.BatchCreateMembersResponse
+	11, // 63: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
+	13, // 64: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
+	15, // 65: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
+	17, // 66: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
+	19, // 67: granary.v1.MemberService.ResetMemberSecondFactor:output_type -> granary.v1.ResetMemberSecondFactorResponse
+	55, // 68: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
+	23, // 69: granary.v1.MemberService.RelinkMembers:output_type -> granary.v1.RelinkMembersResponse
+	25, // 70: granary.v1.MemberService.GetSignInPolicy:output_type -> granary.v1.GetSignInPolicyResponse
+	27, // 71: granary.v1.MemberService.UpdateSignInPolicy:output_type -> granary.v1.UpdateSignInPolicyResponse
+	49, // 72: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
+	55, // 73: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
+	30, // 74: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
+	32, // 75: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
+	34, // 76: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
+	36, // 77: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
+	38, // 78: granary.v1.SessionService.PrepareSecondFactor:output_type -> granary.v1.PrepareSecondFactorResponse
+	41, // 79: granary.v1.SessionService.ChangeSecondFactor:output_type -> granary.v1.ChangeSecondFactorResponse
+	43, // 80: granary.v1.SessionService.BeginSingleSignOn:output_type -> granary.v1.BeginSingleSignOnResponse
+	45, // 81: granary.v1.SessionService.FinishSingleSignOn:output_type -> granary.v1.FinishSingleSignOnResponse
+	55, // 82: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
+	61, // [61:83] is the sub-list for method output_type
+	39, // [39:61] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_member_proto_init() }
@@ -3637,11 +3763,12 @@ func file_granary_v1_member_proto_init() {
 	}
 	file_granary_v1_access_proto_init()
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_member_proto_msgTypes[21].OneofWrappers = []any{
+	file_granary_v1_member_proto_msgTypes[20].OneofWrappers = []any{}
+	file_granary_v1_member_proto_msgTypes[22].OneofWrappers = []any{
 		(*RelinkMembersRequest_Name)(nil),
 		(*RelinkMembersRequest_All)(nil),
 	}
-	file_granary_v1_member_proto_msgTypes[39].OneofWrappers = []any{
+	file_granary_v1_member_proto_msgTypes[40].OneofWrappers = []any{
 		(*ChangeSecondFactorRequest_NewSecondFactor)(nil),
 		(*ChangeSecondFactorRequest_NewRecoveryCodes)(nil),
 		(*ChangeSecondFactorRequest_Remove)(nil),
@@ -3652,7 +3779,7 @@ func file_granary_v1_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_member_proto_rawDesc), len(file_granary_v1_member_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -220,6 +220,9 @@ class SetFolderAccessRequest(Message):
     remove: bool | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
+    # hands keeps the holder that it has there.
+    copied: bool = False
 
 
 class SetFolderAccessResponse(Message):

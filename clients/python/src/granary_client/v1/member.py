@@ -49,6 +49,21 @@ class Member(Message):
     provisioned_groups: list[str] = []
     # What it has stored about them, as a JSON object. Only GetMember and ExportEndUser return it.
     scim_attributes: str = ""
+    # Who had the address before, oldest first. The member does not get what access rules granted to them.
+    earlier_holders: list[EarlierHolder] = []
+
+
+class EarlierHolder(Message):
+    """A period in which an address was another member's, or nobody's."""
+
+    # The principal that names the period in access rules.
+    principal: str = ""
+    # When the period ended.
+    end_time: datetime.datetime | None = None
+    # The address of the member who has its grants. Empty if nobody has them.
+    member: str = ""
+    # No member had the address in this period.
+    vacant: bool = False
 
 
 class MemberIdentity(Message):
@@ -185,8 +200,8 @@ class UpdateMemberRequest(Message):
     name: str = ""
     grants: list[AccessGrant] = []
     groups: list[str] = []
-    # The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
-    # only deactivated.
+    # The fields to change: groups, and one of grants, role and role_in_scopes. Or else only one of
+    # email, deactivated and grants_from.
     update_mask: FieldMask | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
@@ -200,6 +215,9 @@ class UpdateMemberRequest(Message):
     email: str = ""
     # Deactivating a member ends their sessions and apps, and a warning lists their API keys.
     deactivated: bool = False
+    # Moves to the member what access rules granted to earlier holders of an address: to all of them if this
+    # is the address, or to one if it is their principal.
+    grants_from: str = ""
 
 
 class UpdateMemberResponse(Message):
@@ -252,6 +270,8 @@ class SignInPolicy(Message):
     require_second_factor: bool = False
     # If it is unset in an update, it stays as it is.
     sso: SsoPolicy | None = None
+    # A sign-in adds no member, so only SCIM and admins do. If it is unset in an update, it stays as it is.
+    require_scim: bool | None = None
 
 
 class SsoPolicy(Message):
@@ -317,6 +337,9 @@ class DeleteMemberRequest(Message):
     request_id: str = ""
     # Also revokes the keys in Member.api_keys.
     revoke_api_keys: bool = False
+    # Lets a deactivated member sign in as a new one afterwards. Otherwise they stay out until an admin or SCIM
+    # adds them again.
+    allow_return: bool = False
 
 
 class SignInRequest(Message):

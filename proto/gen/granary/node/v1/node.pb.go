@@ -531,7 +531,9 @@ type Reader struct {
 	// The holder of a public key, who passes no rule. Such keys exist only from format 4 on.
 	IsPublic bool `protobuf:"varint,200,opt,name=is_public,json=isPublic,proto3" json:"is_public,omitempty"`
 	// Principals that count only in deny lists, such as an unverified address. Sorted.
-	DeniedAs      []string `protobuf:"bytes,810,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
+	DeniedAs []string `protobuf:"bytes,810,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
+	// How many periods of addresses the tenant has. A knowledge base that knows fewer refreshes its settings.
+	PeriodCount   int32 `protobuf:"varint,1600,opt,name=period_count,json=periodCount,proto3" json:"period_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -599,6 +601,13 @@ func (x *Reader) GetDeniedAs() []string {
 		return x.DeniedAs
 	}
 	return nil
+}
+
+func (x *Reader) GetPeriodCount() int32 {
+	if x != nil {
+		return x.PeriodCount
+	}
+	return 0
 }
 
 // A connector's run reports the accounts whose address its source hides.
@@ -6619,7 +6628,12 @@ type TenantSettings struct {
 	// Orders what is sent: of the tenant's journal.
 	Revision int64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	// What the tenant's webhooks want to hear of.
-	Webhooks      []*WebhookWish `protobuf:"bytes,90,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	Webhooks []*WebhookWish `protobuf:"bytes,90,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	// By the principal of an address: when it last changed hands, in Unix milliseconds.
+	Handovers map[string]int64 `protobuf:"bytes,1600,rep,name=handovers,proto3" json:"handovers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Only on request. Those of one address are in order.
+	Periods       []*AddressPeriod `protobuf:"bytes,1601,rep,name=periods,proto3" json:"periods,omitempty"`
+	PeriodCount   int32            `protobuf:"varint,1602,opt,name=period_count,json=periodCount,proto3" json:"period_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6696,6 +6710,97 @@ func (x *TenantSettings) GetWebhooks() []*WebhookWish {
 	return nil
 }
 
+func (x *TenantSettings) GetHandovers() map[string]int64 {
+	if x != nil {
+		return x.Handovers
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetPeriods() []*AddressPeriod {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetPeriodCount() int32 {
+	if x != nil {
+		return x.PeriodCount
+	}
+	return 0
+}
+
+// A time, now over, in which an address had one holder.
+type AddressPeriod struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Since   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	Until   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	// The address of the active member who has its grants, if any.
+	Owner         string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddressPeriod) Reset() {
+	*x = AddressPeriod{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddressPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddressPeriod) ProtoMessage() {}
+
+func (x *AddressPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddressPeriod.ProtoReflect.Descriptor instead.
+func (*AddressPeriod) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *AddressPeriod) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *AddressPeriod) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *AddressPeriod) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *AddressPeriod) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // What a webhook wants to hear of: event types and ids of knowledge bases, empty for all.
 type WebhookWish struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -6707,7 +6812,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6719,7 +6824,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6732,7 +6837,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -6766,7 +6871,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6778,7 +6883,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6791,7 +6896,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -6834,7 +6939,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6846,7 +6951,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6859,7 +6964,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -6893,7 +6998,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +7010,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7023,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -6946,7 +7051,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6958,7 +7063,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6971,7 +7076,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -7012,14 +7117,16 @@ type GetAccess struct {
 	DeniedAs []string `protobuf:"bytes,1402,rep,name=denied_as,json=deniedAs,proto3" json:"denied_as,omitempty"`
 	// With identity_provider: what the caller would be left with after changing it is wanted too. identity is then
 	// what the provider would state about them, or unset for nothing.
-	Author        bool `protobuf:"varint,1500,opt,name=author,proto3" json:"author,omitempty"`
+	Author bool `protobuf:"varint,1500,opt,name=author,proto3" json:"author,omitempty"`
+	// Also returns the subjects that later identity providers have had for the subject.
+	AllSubjects   bool `protobuf:"varint,1600,opt,name=all_subjects,json=allSubjects,proto3" json:"all_subjects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7031,7 +7138,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7044,7 +7151,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -7124,6 +7231,13 @@ func (x *GetAccess) GetAuthor() bool {
 	return false
 }
 
+func (x *GetAccess) GetAllSubjects() bool {
+	if x != nil {
+		return x.AllSubjects
+	}
+	return false
+}
+
 type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State v1.TenantState         `protobuf:"varint,1,opt,name=state,proto3,enum=granary.v1.TenantState" json:"state,omitempty"`
@@ -7157,7 +7271,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7169,7 +7283,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7182,7 +7296,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -7298,7 +7412,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7310,7 +7424,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7323,7 +7437,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Author) GetIsAdmin() bool {
@@ -7358,7 +7472,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7370,7 +7484,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7383,7 +7497,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -7412,7 +7526,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7424,7 +7538,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7437,7 +7551,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -7471,7 +7585,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7483,7 +7597,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7496,7 +7610,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -7524,7 +7638,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7650,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7663,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -7579,7 +7693,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7591,7 +7705,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7604,7 +7718,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -7640,7 +7754,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7652,7 +7766,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7665,7 +7779,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SignInCandidate) GetSubject() string {
@@ -7735,7 +7849,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7747,7 +7861,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7760,7 +7874,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -7848,7 +7962,7 @@ type CodeProof struct {
 
 func (x *CodeProof) Reset() {
 	*x = CodeProof{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7860,7 +7974,7 @@ func (x *CodeProof) String() string {
 func (*CodeProof) ProtoMessage() {}
 
 func (x *CodeProof) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7873,7 +7987,7 @@ func (x *CodeProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeProof.ProtoReflect.Descriptor instead.
 func (*CodeProof) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CodeProof) GetSecondFactor() string {
@@ -7911,7 +8025,7 @@ type SecondFactorChange struct {
 
 func (x *SecondFactorChange) Reset() {
 	*x = SecondFactorChange{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7923,7 +8037,7 @@ func (x *SecondFactorChange) String() string {
 func (*SecondFactorChange) ProtoMessage() {}
 
 func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7936,7 +8050,7 @@ func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondFactorChange.ProtoReflect.Descriptor instead.
 func (*SecondFactorChange) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SecondFactorChange) GetId() string {
@@ -7970,7 +8084,7 @@ type RefundSignIn struct {
 
 func (x *RefundSignIn) Reset() {
 	*x = RefundSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7982,7 +8096,7 @@ func (x *RefundSignIn) String() string {
 func (*RefundSignIn) ProtoMessage() {}
 
 func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7995,7 +8109,7 @@ func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundSignIn.ProtoReflect.Descriptor instead.
 func (*RefundSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RefundSignIn) GetEmail() string {
@@ -8017,7 +8131,7 @@ type GetAccount struct {
 
 func (x *GetAccount) Reset() {
 	*x = GetAccount{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8143,7 @@ func (x *GetAccount) String() string {
 func (*GetAccount) ProtoMessage() {}
 
 func (x *GetAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8156,7 @@ func (x *GetAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccount.ProtoReflect.Descriptor instead.
 func (*GetAccount) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetAccount) GetEmail() string {
@@ -8072,7 +8186,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8198,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8097,7 +8211,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RevokeSessions) GetRequest() *v1.RevokeSessionsRequest {
@@ -8131,7 +8245,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8257,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8270,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -8175,7 +8289,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8187,7 +8301,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8200,7 +8314,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *EndSession) GetSession() string {
@@ -8223,7 +8337,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8235,7 +8349,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8248,7 +8362,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -8285,7 +8399,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8297,7 +8411,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8310,7 +8424,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -8374,7 +8488,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8386,7 +8500,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8399,7 +8513,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -8437,7 +8551,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8449,7 +8563,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8462,7 +8576,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -8503,7 +8617,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8515,7 +8629,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8528,7 +8642,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -8557,7 +8671,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8569,7 +8683,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8582,7 +8696,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -8616,7 +8730,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8628,7 +8742,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8641,7 +8755,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -8662,7 +8776,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8788,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +8801,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -8716,13 +8830,14 @@ type GetSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the asking knowledge base, empty to read only.
 	Subscriber    string `protobuf:"bytes,1,opt,name=subscriber,proto3" json:"subscriber,omitempty"`
+	WithPeriods   bool   `protobuf:"varint,1600,opt,name=with_periods,json=withPeriods,proto3" json:"with_periods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +8849,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +8862,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -8755,6 +8870,13 @@ func (x *GetSettings) GetSubscriber() string {
 		return x.Subscriber
 	}
 	return ""
+}
+
+func (x *GetSettings) GetWithPeriods() bool {
+	if x != nil {
+		return x.WithPeriods
+	}
+	return false
 }
 
 type RegisterKnowledgeBase struct {
@@ -8772,7 +8894,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8784,7 +8906,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8797,7 +8919,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -8854,7 +8976,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8866,7 +8988,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8879,7 +9001,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -8934,7 +9056,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8946,7 +9068,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8959,7 +9081,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -9062,7 +9184,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9074,7 +9196,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9087,7 +9209,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -9267,7 +9389,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9279,7 +9401,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9292,7 +9414,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -10861,7 +10983,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10873,7 +10995,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10886,7 +11008,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -10924,7 +11046,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10936,7 +11058,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10949,7 +11071,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -11004,7 +11126,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11016,7 +11138,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11029,7 +11151,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -11095,7 +11217,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11107,7 +11229,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11120,7 +11242,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -11157,7 +11279,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11169,7 +11291,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11182,7 +11304,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -11215,7 +11337,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11227,7 +11349,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11240,7 +11362,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -11274,7 +11396,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11286,7 +11408,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11299,7 +11421,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -11318,7 +11440,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11330,7 +11452,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11343,7 +11465,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -11367,7 +11489,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11379,7 +11501,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11392,7 +11514,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -11419,7 +11541,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11431,7 +11553,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11444,7 +11566,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -11465,7 +11587,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11477,7 +11599,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11490,7 +11612,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -11517,7 +11639,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11529,7 +11651,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11542,7 +11664,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -11569,7 +11691,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11581,7 +11703,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11594,7 +11716,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -11617,7 +11739,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11629,7 +11751,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11642,7 +11764,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -11687,7 +11809,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11699,7 +11821,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11712,7 +11834,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -11756,7 +11878,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11768,7 +11890,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11781,7 +11903,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -11816,7 +11938,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11828,7 +11950,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11841,7 +11963,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -11894,7 +12016,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11906,7 +12028,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11919,7 +12041,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -12019,7 +12141,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12031,7 +12153,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12044,7 +12166,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *TenantReply) GetLeftGroups() []string {
@@ -12768,7 +12890,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12780,7 +12902,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12793,7 +12915,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -12816,7 +12938,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12828,7 +12950,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12841,7 +12963,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -12867,7 +12989,7 @@ type RecordStorage struct {
 
 func (x *RecordStorage) Reset() {
 	*x = RecordStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12879,7 +13001,7 @@ func (x *RecordStorage) String() string {
 func (*RecordStorage) ProtoMessage() {}
 
 func (x *RecordStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12892,7 +13014,7 @@ func (x *RecordStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStorage.ProtoReflect.Descriptor instead.
 func (*RecordStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 // Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
@@ -12905,7 +13027,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12917,7 +13039,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12930,7 +13052,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -12952,7 +13074,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12964,7 +13086,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12977,7 +13099,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -13017,7 +13139,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13029,7 +13151,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13042,7 +13164,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -13116,7 +13238,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13128,7 +13250,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13141,7 +13263,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -13195,7 +13317,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13207,7 +13329,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13220,7 +13342,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -13292,7 +13414,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13426,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13439,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -13370,7 +13492,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13382,7 +13504,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13395,7 +13517,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -13479,7 +13601,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13491,7 +13613,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13504,7 +13626,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -13577,7 +13699,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[119]
+	mi := &file_granary_node_v1_node_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13589,7 +13711,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[119]
+	mi := &file_granary_node_v1_node_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13602,7 +13724,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{119}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -13670,7 +13792,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12%\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\tR\rknowledgeBase\x12#\n" +
-	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\xa9\x01\n" +
+	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\xcd\x01\n" +
 	"\x06Reader\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\tR\n" +
@@ -13678,7 +13800,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12+\n" +
 	"\x11groups_incomplete\x18\x03 \x01(\bR\x10groupsIncomplete\x12\x1c\n" +
 	"\tis_public\x18\xc8\x01 \x01(\bR\bisPublic\x12\x1c\n" +
-	"\tdenied_as\x18\xaa\x06 \x03(\tR\bdeniedAs\"\xeb\x02\n" +
+	"\tdenied_as\x18\xaa\x06 \x03(\tR\bdeniedAs\x12\"\n" +
+	"\fperiod_count\x18\xc0\f \x01(\x05R\vperiodCount\"\xeb\x02\n" +
 	"\x0eReportAccounts\x12%\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x12\x1c\n" +
 	"\tconnector\x18\x02 \x01(\tR\tconnector\x12@\n" +
@@ -14128,14 +14251,25 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x12used_all_documents\x18\xef\x01 \x01(\bR\x10usedAllDocuments\x12+\n" +
 	"\x11import_in_batches\x18\xed\x04 \x01(\bR\x0fimportInBatches\x12\x1b\n" +
 	"\bwarnings\x18\xaa\x06 \x03(\tR\bwarningsB\b\n" +
-	"\x06result\"\x9c\x02\n" +
+	"\x06result\"\x88\x04\n" +
 	"\x0eTenantSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x129\n" +
 	"\x0edefault_config\x18\x02 \x01(\v2\x12.granary.v1.ConfigR\rdefaultConfig\x120\n" +
 	"\x06limits\x18\x03 \x01(\v2\x18.granary.v1.TenantLimitsR\x06limits\x12-\n" +
 	"\x05state\x18\x04 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x03R\brevision\x128\n" +
-	"\bwebhooks\x18Z \x03(\v2\x1c.granary.node.v1.WebhookWishR\bwebhooks\"W\n" +
+	"\bwebhooks\x18Z \x03(\v2\x1c.granary.node.v1.WebhookWishR\bwebhooks\x12M\n" +
+	"\thandovers\x18\xc0\f \x03(\v2..granary.node.v1.TenantSettings.HandoversEntryR\thandovers\x129\n" +
+	"\aperiods\x18\xc1\f \x03(\v2\x1e.granary.node.v1.AddressPeriodR\aperiods\x12\"\n" +
+	"\fperiod_count\x18\xc2\f \x01(\x05R\vperiodCount\x1a<\n" +
+	"\x0eHandoversEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa3\x01\n" +
+	"\rAddressPeriod\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"W\n" +
 	"\vWebhookWish\x12\x1f\n" +
 	"\vevent_types\x18\x01 \x03(\tR\n" +
 	"eventTypes\x12'\n" +
@@ -14154,7 +14288,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xda\x02\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xfe\x02\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
@@ -14171,7 +14305,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	" \x01(\tR\bmemberId\x12\x1c\n" +
 	"\tdenied_as\x18\xfa\n" +
 	" \x03(\tR\bdeniedAs\x12\x17\n" +
-	"\x06author\x18\xdc\v \x01(\bR\x06author\"\xac\x05\n" +
+	"\x06author\x18\xdc\v \x01(\bR\x06author\x12\"\n" +
+	"\fall_subjects\x18\xc0\f \x01(\bR\vallSubjects\"\xac\x05\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -14296,11 +14431,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06KeyUse\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
-	"\x06remote\x18\x03 \x01(\tR\x06remote\"-\n" +
+	"\x06remote\x18\x03 \x01(\tR\x06remote\"Q\n" +
 	"\vGetSettings\x12\x1e\n" +
 	"\n" +
 	"subscriber\x18\x01 \x01(\tR\n" +
-	"subscriber\"\xd7\x01\n" +
+	"subscriber\x12\"\n" +
+	"\fwith_periods\x18\xc0\f \x01(\bR\vwithPeriods\"\xd7\x01\n" +
 	"\x15RegisterKnowledgeBase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12!\n" +
@@ -14726,7 +14862,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 133)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -14782,796 +14918,802 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Use)(nil),                                 // 51: granary.node.v1.Use
 	(*KnowledgeBaseReply)(nil),                  // 52: granary.node.v1.KnowledgeBaseReply
 	(*TenantSettings)(nil),                      // 53: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 54: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 55: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 56: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 57: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 58: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 59: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 60: granary.node.v1.Access
-	(*Author)(nil),                              // 61: granary.node.v1.Author
-	(*NewInvitation)(nil),                       // 62: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 63: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 64: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 65: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 66: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 67: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 68: granary.node.v1.StartSession
-	(*CodeProof)(nil),                           // 69: granary.node.v1.CodeProof
-	(*SecondFactorChange)(nil),                  // 70: granary.node.v1.SecondFactorChange
-	(*RefundSignIn)(nil),                        // 71: granary.node.v1.RefundSignIn
-	(*GetAccount)(nil),                          // 72: granary.node.v1.GetAccount
-	(*RevokeSessions)(nil),                      // 73: granary.node.v1.RevokeSessions
-	(*RenewSession)(nil),                        // 74: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 75: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 76: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 77: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 78: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 79: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 80: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 81: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 82: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 83: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 84: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 85: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 86: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 87: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 88: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 89: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 90: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 91: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 92: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 93: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 94: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 95: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 96: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 97: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 98: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 99: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 100: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 101: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 102: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 103: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 104: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 105: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 106: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 107: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 108: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 109: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 110: granary.node.v1.TenantLlm
-	(*RecordStorage)(nil),                       // 111: granary.node.v1.RecordStorage
-	(*ChargeLlmTokens)(nil),                     // 112: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 113: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 114: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 115: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 116: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 117: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 118: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 119: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 120: granary.node.v1.SearchPageToken
-	nil,                                         // 121: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 122: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 123: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 124: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 125: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 126: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 127: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 128: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 129: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 130: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 131: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 132: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 133: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 134: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 135: granary.v1.DocumentSpec
-	(*v1.TableReading)(nil),                     // 136: granary.v1.TableReading
-	(*v1.RecordResult)(nil),                     // 137: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 138: granary.v1.Document
-	(*v1.Event)(nil),                            // 139: granary.v1.Event
-	(*v1.Progress)(nil),                         // 140: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 141: granary.v1.KnowledgeBase
-	(*v1.FolderRule)(nil),                       // 142: granary.v1.FolderRule
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 143: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 144: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 145: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 146: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 147: granary.v1.TestRun
-	(*ReplicaControl)(nil),                      // 148: granary.node.v1.ReplicaControl
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 149: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 150: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 151: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 152: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 153: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 154: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 155: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 156: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 157: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 158: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 159: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 160: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 161: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 162: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 163: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 164: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 165: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 166: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 167: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 168: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 169: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 170: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 171: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 172: granary.v1.ExplainAccessRequest
-	(*v1.ListFoldersRequest)(nil),               // 173: granary.v1.ListFoldersRequest
-	(*v1.SetFolderAccessRequest)(nil),           // 174: granary.v1.SetFolderAccessRequest
-	(*ReadIndex)(nil),                           // 175: granary.node.v1.ReadIndex
-	(*RescoringVectors)(nil),                    // 176: granary.node.v1.RescoringVectors
-	(*v1.UpdateDocumentRequest)(nil),            // 177: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 178: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 179: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 180: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 181: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 182: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 183: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 184: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 185: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 186: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 187: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 188: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 189: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 190: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 191: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 192: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 193: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 194: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 195: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 196: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 197: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 198: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 199: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 200: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 201: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 202: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 203: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 204: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 205: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 206: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 207: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 208: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 209: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 210: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 211: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 212: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 213: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 214: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 215: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 216: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 217: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 218: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 219: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 220: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 221: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 222: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 223: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 224: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 225: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 226: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 227: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 228: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 229: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 230: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 231: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 232: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 233: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 234: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 235: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 236: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 237: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 238: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 239: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 240: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 241: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 242: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 243: granary.v1.ExplainAccessResponse
-	(*v1.ListFoldersResponse)(nil),              // 244: granary.v1.ListFoldersResponse
-	(*v1.Folder)(nil),                           // 245: granary.v1.Folder
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 246: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 247: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 248: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 249: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 250: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 251: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 252: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 253: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 254: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 255: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 256: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 257: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 258: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 259: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 260: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 261: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 262: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 263: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 264: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 265: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 266: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 267: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 268: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 269: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 270: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 271: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 272: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 273: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 274: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 275: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 276: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 277: granary.node.v1.ReadIndexResult
-	(*v1.Config)(nil),                           // 278: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 279: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 280: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 281: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 282: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 283: granary.v1.Webhook
-	(*Identity)(nil),                            // 284: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 285: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 286: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 287: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 288: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 289: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 290: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 291: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 292: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 293: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 294: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 295: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 296: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 297: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 298: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 299: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 300: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 301: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 302: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 303: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 304: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 305: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 306: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 307: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 308: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 309: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 310: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 311: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 312: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 313: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 314: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 315: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 316: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 317: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 318: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 319: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 320: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 321: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 322: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 323: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 324: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 325: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 326: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 327: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 328: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 329: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 330: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 331: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 332: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 333: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 334: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 335: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 336: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 337: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 338: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 339: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 340: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 341: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 342: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 343: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 344: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 345: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 346: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 347: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 348: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 349: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 350: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 351: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 352: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 353: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 354: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 355: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 356: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 357: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 358: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 359: granary.v1.File
-	(*v1.Tenant)(nil),                           // 360: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 361: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 362: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 363: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 364: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 365: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 366: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 367: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 368: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 369: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 370: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 371: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 372: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 373: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 374: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 375: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 376: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 377: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 378: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 379: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 380: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 381: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 382: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 383: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 384: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 385: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 386: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 387: granary.v1.Llm
+	(*AddressPeriod)(nil),                       // 54: granary.node.v1.AddressPeriod
+	(*WebhookWish)(nil),                         // 55: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 56: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 57: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 58: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 59: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 60: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 61: granary.node.v1.Access
+	(*Author)(nil),                              // 62: granary.node.v1.Author
+	(*NewInvitation)(nil),                       // 63: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 64: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 65: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 66: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 67: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 68: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 69: granary.node.v1.StartSession
+	(*CodeProof)(nil),                           // 70: granary.node.v1.CodeProof
+	(*SecondFactorChange)(nil),                  // 71: granary.node.v1.SecondFactorChange
+	(*RefundSignIn)(nil),                        // 72: granary.node.v1.RefundSignIn
+	(*GetAccount)(nil),                          // 73: granary.node.v1.GetAccount
+	(*RevokeSessions)(nil),                      // 74: granary.node.v1.RevokeSessions
+	(*RenewSession)(nil),                        // 75: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 76: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 77: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 78: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 79: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 80: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 81: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 82: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 83: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 84: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 85: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 86: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 87: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 88: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 89: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 90: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 91: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 92: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 93: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 94: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 95: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 96: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 97: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 98: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 99: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 100: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 101: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 102: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 103: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 104: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 105: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 106: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 107: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 108: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 109: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 110: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 111: granary.node.v1.TenantLlm
+	(*RecordStorage)(nil),                       // 112: granary.node.v1.RecordStorage
+	(*ChargeLlmTokens)(nil),                     // 113: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 114: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 115: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 116: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 117: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 118: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 119: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 120: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 121: granary.node.v1.SearchPageToken
+	nil,                                         // 122: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 123: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 124: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 125: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 126: granary.node.v1.TenantSettings.HandoversEntry
+	nil,                                         // 127: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 128: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 129: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 130: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 131: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 132: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 133: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 134: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 135: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 136: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 137: granary.v1.DocumentSpec
+	(*v1.TableReading)(nil),                     // 138: granary.v1.TableReading
+	(*v1.RecordResult)(nil),                     // 139: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 140: granary.v1.Document
+	(*v1.Event)(nil),                            // 141: granary.v1.Event
+	(*v1.Progress)(nil),                         // 142: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 143: granary.v1.KnowledgeBase
+	(*v1.FolderRule)(nil),                       // 144: granary.v1.FolderRule
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 145: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 146: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 147: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 148: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 149: granary.v1.TestRun
+	(*ReplicaControl)(nil),                      // 150: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 151: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 152: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 153: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 154: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 155: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 156: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 157: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 158: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 159: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 160: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 161: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 162: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 163: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 164: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 165: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 166: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 167: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 168: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 169: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 170: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 171: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 172: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 173: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 174: granary.v1.ExplainAccessRequest
+	(*v1.ListFoldersRequest)(nil),               // 175: granary.v1.ListFoldersRequest
+	(*v1.SetFolderAccessRequest)(nil),           // 176: granary.v1.SetFolderAccessRequest
+	(*ReadIndex)(nil),                           // 177: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 178: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 179: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 180: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 181: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 182: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 183: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 184: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 185: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 186: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 187: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 188: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 189: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 190: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 191: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 192: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 193: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 194: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 195: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 196: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 197: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 198: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 199: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 200: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 201: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 202: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 203: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 204: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 205: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 206: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 207: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 208: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 209: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 210: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 211: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 212: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 213: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 214: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 215: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 216: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 217: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 218: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 219: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 220: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 221: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 222: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 223: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 224: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 225: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 226: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 227: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 228: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 229: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 230: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 231: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 232: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 233: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 234: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 235: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 236: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 237: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 238: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 239: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 240: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 241: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 242: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 243: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 244: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 245: granary.v1.ExplainAccessResponse
+	(*v1.ListFoldersResponse)(nil),              // 246: granary.v1.ListFoldersResponse
+	(*v1.Folder)(nil),                           // 247: granary.v1.Folder
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 248: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 249: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 250: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 251: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 252: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 253: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 254: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 255: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 256: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 257: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 258: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 259: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 260: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 261: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 262: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 263: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 264: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 265: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 266: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 267: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 268: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 269: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 270: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 271: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 272: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 273: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 274: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 275: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 276: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 277: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 278: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 279: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 280: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 281: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 282: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 283: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 284: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 285: granary.v1.Webhook
+	(*Identity)(nil),                            // 286: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 287: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 288: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 289: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 290: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 291: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 292: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 293: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 294: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 295: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 296: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 297: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 298: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 299: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 300: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 301: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 302: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 303: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 304: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 305: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 306: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 307: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 308: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 309: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 310: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 311: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 312: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 313: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 314: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 315: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 316: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 317: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 318: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 319: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 320: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 321: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 322: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 323: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 324: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 325: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 326: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 327: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 328: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 329: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 330: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 331: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 332: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 333: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 334: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 335: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 336: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 337: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 338: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 339: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 340: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 341: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 342: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 343: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 344: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 345: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 346: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 347: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 348: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 349: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 350: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 351: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 352: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 353: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 354: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 355: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 356: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 357: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 358: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 359: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 360: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 361: granary.v1.File
+	(*v1.Tenant)(nil),                           // 362: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 363: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 364: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 365: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 366: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 367: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 368: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 369: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 370: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 371: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 372: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 373: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 374: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 375: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 376: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 377: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 378: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 379: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 380: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 381: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 382: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 383: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 384: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 385: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 386: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 387: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 388: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 389: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	132, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	134, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	133, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	134, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	121, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	122, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	123, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	135, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	136, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	122, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	123, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	124, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	16,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	132, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	135, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	134, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	137, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	18,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	18,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	136, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
-	137, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	138, // 16: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
+	139, // 17: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	18,  // 18: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
 	24,  // 19: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
 	28,  // 20: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
 	15,  // 21: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
 	18,  // 22: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	138, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	135, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	140, // 23: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	137, // 24: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 25: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	132, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	134, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	139, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	140, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	124, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	141, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	134, // 26: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	136, // 27: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	141, // 28: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	142, // 29: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	125, // 30: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	143, // 31: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	36,  // 32: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	142, // 33: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
-	135, // 34: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	144, // 33: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
+	137, // 34: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	17,  // 35: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	138, // 36: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	143, // 37: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	142, // 38: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
-	144, // 39: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	145, // 40: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	146, // 41: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	147, // 42: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	140, // 36: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	145, // 37: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	144, // 38: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
+	146, // 39: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	147, // 40: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	148, // 41: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	149, // 42: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 43: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	113, // 44: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	114, // 45: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	148, // 46: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
-	143, // 47: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	149, // 48: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	150, // 49: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	151, // 50: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	114, // 44: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	115, // 45: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	150, // 46: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	145, // 47: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	151, // 48: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	152, // 49: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	153, // 50: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	18,  // 51: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	152, // 52: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	153, // 53: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	154, // 54: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	155, // 55: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	156, // 56: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	157, // 57: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	158, // 58: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	159, // 59: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	160, // 60: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	161, // 61: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	162, // 62: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	163, // 63: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	164, // 64: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	154, // 52: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	155, // 53: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	156, // 54: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	157, // 55: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	158, // 56: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	159, // 57: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	160, // 58: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	161, // 59: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	162, // 60: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	163, // 61: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	164, // 62: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	165, // 63: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	166, // 64: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	45,  // 65: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
 	46,  // 66: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	165, // 67: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	166, // 68: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	166, // 69: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	167, // 70: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	168, // 71: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	169, // 72: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	170, // 73: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	171, // 74: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	172, // 75: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	167, // 67: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	168, // 68: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	168, // 69: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	169, // 70: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	170, // 71: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	171, // 72: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	172, // 73: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	173, // 74: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	174, // 75: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	13,  // 76: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	9,   // 77: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
 	10,  // 78: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	173, // 79: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
-	174, // 80: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
+	175, // 79: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
+	176, // 80: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
 	11,  // 81: granary.node.v1.KnowledgeBaseCall.find_denied:type_name -> granary.node.v1.Principals
 	30,  // 82: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	33,  // 83: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
 	53,  // 84: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	175, // 85: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
-	176, // 86: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	177, // 85: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	178, // 86: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
 	34,  // 87: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	37,  // 88: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	98,  // 89: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	99,  // 90: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	102, // 91: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	99,  // 89: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	100, // 90: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	103, // 91: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	38,  // 92: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	32,  // 93: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	177, // 94: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	178, // 95: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	179, // 96: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	180, // 97: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	181, // 98: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	182, // 99: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	183, // 100: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	184, // 101: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	185, // 102: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	186, // 103: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	187, // 104: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	179, // 94: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	180, // 95: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	181, // 96: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	182, // 97: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	183, // 98: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	184, // 99: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	185, // 100: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	186, // 101: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	187, // 102: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	188, // 103: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	189, // 104: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	26,  // 105: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	188, // 106: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	189, // 107: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	190, // 108: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	191, // 109: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	192, // 110: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	193, // 111: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	194, // 112: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	195, // 113: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	196, // 114: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	190, // 106: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	191, // 107: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	192, // 108: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	193, // 109: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	194, // 110: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	195, // 111: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	196, // 112: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	197, // 113: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	198, // 114: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	27,  // 115: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	197, // 116: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	198, // 117: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	199, // 118: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	200, // 119: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	201, // 120: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	199, // 116: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	200, // 117: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	201, // 118: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	202, // 119: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	203, // 120: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	39,  // 121: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	202, // 122: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	203, // 123: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	204, // 124: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	205, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	206, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	204, // 122: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	205, // 123: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	206, // 124: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	207, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	208, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
 	40,  // 127: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	207, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	208, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	209, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	209, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	210, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	211, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	41,  // 131: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	210, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	212, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	42,  // 133: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	211, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	212, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	213, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	214, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	48,  // 136: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	50,  // 137: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	111, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	213, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	214, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	215, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	112, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	215, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	216, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	217, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	29,  // 142: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	216, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	217, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	218, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	219, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	220, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	218, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	219, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	220, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	221, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	222, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	19,  // 148: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	20,  // 149: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
 	22,  // 150: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	221, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	222, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	223, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	224, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	25,  // 153: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	223, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	224, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	225, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	226, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	225, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	226, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	227, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	228, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
 	1,   // 158: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	118, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	119, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	227, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	119, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	120, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	229, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
 	15,  // 162: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	141, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	143, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	28,  // 164: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	138, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	228, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	229, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	230, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	140, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	230, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	231, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	232, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	47,  // 169: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	231, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	232, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	233, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	234, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	235, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	236, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	237, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	238, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	239, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	240, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	241, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	242, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	243, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	233, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	234, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	235, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	236, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	237, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	238, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	239, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	240, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	241, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	242, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	243, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	244, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	245, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	14,  // 183: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	244, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
-	245, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
+	246, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
+	247, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
 	11,  // 186: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
 	31,  // 187: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	43,  // 188: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	246, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	247, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	248, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	249, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	250, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	251, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	252, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	253, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	254, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	255, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	256, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	257, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	258, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	259, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	144, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	260, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	261, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	262, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	263, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	81,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	264, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	147, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	265, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	248, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	249, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	250, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	251, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	252, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	253, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	254, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	255, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	256, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	257, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	258, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	259, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	260, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	261, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	146, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	262, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	263, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	264, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	265, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	82,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	266, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	149, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	267, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	35,  // 212: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	104, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	100, // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	105, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	101, // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
 	49,  // 215: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	51,  // 216: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	266, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	267, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	268, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	269, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	270, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	271, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	272, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	268, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	269, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	270, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	271, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	272, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	273, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	274, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
 	21,  // 224: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
 	23,  // 225: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	273, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	274, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	275, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	276, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	277, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	176, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	278, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	279, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	280, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	54,  // 235: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	281, // 236: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	282, // 237: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	283, // 238: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	284, // 239: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	280, // 240: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 241: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	134, // 242: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	77,  // 243: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 244: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	285, // 245: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	286, // 246: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	134, // 247: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	287, // 248: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	61,  // 249: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
-	284, // 250: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
-	132, // 251: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	288, // 252: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	62,  // 253: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	62,  // 254: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	289, // 255: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	134, // 256: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	134, // 257: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	132, // 258: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	69,  // 259: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	70,  // 260: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	290, // 261: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	134, // 262: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	291, // 263: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	292, // 264: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	293, // 265: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	294, // 266: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	295, // 267: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	83,  // 268: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	134, // 269: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	134, // 270: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	132, // 271: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	132, // 272: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 273: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	296, // 274: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	297, // 275: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	84,  // 276: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	85,  // 277: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	86,  // 278: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	12,  // 279: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	298, // 280: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	33,  // 281: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	59,  // 282: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	82,  // 283: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	79,  // 284: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	299, // 285: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	300, // 286: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	301, // 287: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	80,  // 288: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	302, // 289: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	303, // 290: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 291: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	304, // 292: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	305, // 293: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	306, // 294: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 295: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	307, // 296: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	308, // 297: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	63,  // 298: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	309, // 299: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	310, // 300: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	311, // 301: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	64,  // 302: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	312, // 303: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	66,  // 304: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	68,  // 305: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	74,  // 306: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	75,  // 307: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	76,  // 308: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	71,  // 309: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	313, // 310: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	314, // 311: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	315, // 312: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	72,  // 313: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	73,  // 314: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	316, // 315: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	317, // 316: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	318, // 317: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	319, // 318: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	320, // 319: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	321, // 320: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	322, // 321: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	323, // 322: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	324, // 323: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	325, // 324: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	292, // 325: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	326, // 326: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	327, // 327: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	328, // 328: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	329, // 329: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	330, // 330: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	331, // 331: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	78,  // 332: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	332, // 333: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	87,  // 334: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	333, // 335: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	92,  // 336: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	106, // 337: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	334, // 338: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	97,  // 339: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	91,  // 340: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	105, // 341: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	103, // 342: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	112, // 343: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	111, // 344: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	335, // 345: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	336, // 346: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	337, // 347: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	109, // 348: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	338, // 349: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	339, // 350: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	340, // 351: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	284, // 352: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	341, // 353: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	342, // 354: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	343, // 355: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	344, // 356: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	345, // 357: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	346, // 358: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	347, // 359: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	348, // 360: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	349, // 361: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	95,  // 362: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	94,  // 363: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	90,  // 364: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	350, // 365: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	56,  // 366: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	351, // 367: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	352, // 368: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	353, // 369: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	354, // 370: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	57,  // 371: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	355, // 372: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	356, // 373: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	357, // 374: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	55,  // 375: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	358, // 376: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	17,  // 377: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	359, // 378: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	278, // 379: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	324, // 380: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	303, // 381: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	15,  // 382: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	134, // 383: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	144, // 384: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	101, // 385: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	101, // 386: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	134, // 387: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	132, // 388: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	15,  // 389: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	360, // 390: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	53,  // 391: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	361, // 392: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	43,  // 393: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	60,  // 394: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	362, // 395: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	363, // 396: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	364, // 397: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	365, // 398: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	366, // 399: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	367, // 400: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 401: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	368, // 402: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	65,  // 403: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	369, // 404: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	67,  // 405: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	315, // 406: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	370, // 407: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	324, // 408: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	371, // 409: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	372, // 410: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	373, // 411: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	374, // 412: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	88,  // 413: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	375, // 414: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	376, // 415: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	110, // 416: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	286, // 417: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	377, // 418: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	378, // 419: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	379, // 420: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	380, // 421: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	381, // 422: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	93,  // 423: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	107, // 424: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	382, // 425: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	349, // 426: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	96,  // 427: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	58,  // 428: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	383, // 429: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	384, // 430: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	385, // 431: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	386, // 432: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	387, // 433: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 434: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	116, // 435: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	115, // 436: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	125, // 437: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	126, // 438: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	127, // 439: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	116, // 440: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	128, // 441: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	113, // 442: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	129, // 443: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	130, // 444: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	134, // 445: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	131, // 446: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	138, // 447: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	117, // 448: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	449, // [449:449] is the sub-list for method output_type
-	449, // [449:449] is the sub-list for method input_type
-	449, // [449:449] is the sub-list for extension type_name
-	449, // [449:449] is the sub-list for extension extendee
-	0,   // [0:449] is the sub-list for field type_name
+	275, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	276, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	277, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	278, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	279, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	178, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	280, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	281, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	282, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	55,  // 235: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	126, // 236: granary.node.v1.TenantSettings.handovers:type_name -> granary.node.v1.TenantSettings.HandoversEntry
+	54,  // 237: granary.node.v1.TenantSettings.periods:type_name -> granary.node.v1.AddressPeriod
+	136, // 238: granary.node.v1.AddressPeriod.since:type_name -> google.protobuf.Timestamp
+	136, // 239: granary.node.v1.AddressPeriod.until:type_name -> google.protobuf.Timestamp
+	283, // 240: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	284, // 241: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	285, // 242: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	286, // 243: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	282, // 244: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 245: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	136, // 246: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	78,  // 247: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 248: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	287, // 249: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	288, // 250: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	136, // 251: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	289, // 252: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	62,  // 253: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
+	286, // 254: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
+	134, // 255: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	290, // 256: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	63,  // 257: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	63,  // 258: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	291, // 259: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	136, // 260: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	136, // 261: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	134, // 262: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	70,  // 263: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	71,  // 264: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	292, // 265: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	136, // 266: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	293, // 267: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	294, // 268: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	295, // 269: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	296, // 270: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	297, // 271: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	84,  // 272: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	136, // 273: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	136, // 274: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	134, // 275: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	134, // 276: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 277: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	298, // 278: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	299, // 279: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	85,  // 280: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	86,  // 281: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	87,  // 282: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	12,  // 283: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	300, // 284: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	33,  // 285: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	60,  // 286: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	83,  // 287: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	80,  // 288: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	301, // 289: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	302, // 290: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	303, // 291: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	81,  // 292: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	304, // 293: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	305, // 294: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 295: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	306, // 296: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	307, // 297: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	308, // 298: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 299: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	309, // 300: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	310, // 301: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	64,  // 302: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	311, // 303: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	312, // 304: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	313, // 305: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	65,  // 306: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	314, // 307: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	67,  // 308: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	69,  // 309: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	75,  // 310: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	76,  // 311: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	77,  // 312: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	72,  // 313: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	315, // 314: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	316, // 315: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	317, // 316: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	73,  // 317: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	74,  // 318: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	318, // 319: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	319, // 320: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	320, // 321: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	321, // 322: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	322, // 323: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	323, // 324: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	324, // 325: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	325, // 326: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	326, // 327: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	327, // 328: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	294, // 329: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	328, // 330: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	329, // 331: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	330, // 332: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	331, // 333: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	332, // 334: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	333, // 335: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	79,  // 336: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	334, // 337: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	88,  // 338: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	335, // 339: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	93,  // 340: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	107, // 341: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	336, // 342: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	98,  // 343: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	92,  // 344: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	106, // 345: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	104, // 346: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	113, // 347: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	112, // 348: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	337, // 349: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	338, // 350: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	339, // 351: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	110, // 352: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	340, // 353: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	341, // 354: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	342, // 355: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	286, // 356: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	343, // 357: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	344, // 358: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	345, // 359: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	346, // 360: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	347, // 361: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	348, // 362: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	349, // 363: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	350, // 364: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	351, // 365: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	96,  // 366: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	95,  // 367: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	91,  // 368: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	352, // 369: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	57,  // 370: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	353, // 371: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	354, // 372: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	355, // 373: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	356, // 374: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	58,  // 375: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	357, // 376: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	358, // 377: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	359, // 378: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	56,  // 379: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	360, // 380: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	17,  // 381: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	361, // 382: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	280, // 383: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	326, // 384: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	305, // 385: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	15,  // 386: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	136, // 387: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	146, // 388: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	102, // 389: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	102, // 390: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	136, // 391: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	134, // 392: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	15,  // 393: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	362, // 394: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	53,  // 395: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	363, // 396: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	43,  // 397: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	61,  // 398: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	364, // 399: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	365, // 400: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	366, // 401: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	367, // 402: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	368, // 403: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	369, // 404: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 405: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	370, // 406: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	66,  // 407: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	371, // 408: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	68,  // 409: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	317, // 410: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	372, // 411: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	326, // 412: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	373, // 413: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	374, // 414: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	375, // 415: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	376, // 416: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	89,  // 417: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	377, // 418: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	378, // 419: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	111, // 420: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	288, // 421: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	379, // 422: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	380, // 423: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	381, // 424: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	382, // 425: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	383, // 426: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	94,  // 427: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	108, // 428: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	384, // 429: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	351, // 430: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	97,  // 431: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	59,  // 432: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	385, // 433: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	386, // 434: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	387, // 435: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	388, // 436: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	389, // 437: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 438: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	117, // 439: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	116, // 440: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	127, // 441: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	128, // 442: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	129, // 443: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	117, // 444: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	130, // 445: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	114, // 446: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	131, // 447: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	132, // 448: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	136, // 449: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	133, // 450: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	140, // 451: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	118, // 452: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	453, // [453:453] is the sub-list for method output_type
+	453, // [453:453] is the sub-list for method input_type
+	453, // [453:453] is the sub-list for extension type_name
+	453, // [453:453] is the sub-list for extension extendee
+	0,   // [0:453] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -15767,7 +15909,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_ReadIndex)(nil),
 		(*KnowledgeBaseReply_RescoringVectors)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[88].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[89].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -15871,7 +16013,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[107].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[108].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -15924,7 +16066,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   131,
+			NumMessages:   133,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

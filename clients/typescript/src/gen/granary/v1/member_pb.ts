@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/member.proto.
  */
 export const file_granary_v1_member: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSKRBAoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCRIaChFoYXNfc2Vjb25kX2ZhY3Rvchj0CCABKAgSDwoHc3ViamVjdBgVIAEoCRIuCgppZGVudGl0aWVzGBYgAygLMhouZ3JhbmFyeS52MS5NZW1iZXJJZGVudGl0eRIVCg1mb3JtZXJfZW1haWxzGBcgAygJEhMKC2RlYWN0aXZhdGVkGBggASgIEhMKC3Byb3Zpc2lvbmVkGBkgASgIEhoKEnByb3Zpc2lvbmVkX2dyb3VwcxgaIAMoCRIXCg9zY2ltX2F0dHJpYnV0ZXMYGyABKAkinAEKDk1lbWJlcklkZW50aXR5Eg4KBmlzc3VlchgBIAEoCRIPCgdzdWJqZWN0GAIgASgJEg4KBmdyb3VwcxgDIAMoCRIZChFncm91cHNfaW5jb21wbGV0ZRgEIAEoCBINCgVyb2xlcxgFIAMoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiYwoKSW52aXRhdGlvbhIQCgN1cmwYASABKAlCA4ABARISCgV0b2tlbhgCIAEoCUIDgAEBEi8KC2V4cGlyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJOCgdTZXNzaW9uEhIKBXRva2VuGAEgASgJQgOAAQESLwoLZXhwaXJlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIr0BChNDcmVhdGVNZW1iZXJSZXF1ZXN0Eg0KBWVtYWlsGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEjEKDmludml0YXRpb25fdHRsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW52aXRhdGlvbhgFIAEoCBISCgpyZXF1ZXN0X2lkGAYgASgJIngKFENyZWF0ZU1lbWJlclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEioKCmludml0YXRpb24YAiABKAsyFi5ncmFuYXJ5LnYxLkludml0YXRpb24SEAoId2FybmluZ3MYAyADKAkirgEKGUJhdGNoQ3JlYXRlTWVtYmVyc1JlcXVlc3QSDAoEbGlzdBgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIxCg5pbnZpdGF0aW9uX3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludml0YXRpb24YBSABKAgieAoaQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USLwoFYWRkZWQYASADKAsyIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEikKB3NraXBwZWQYAiADKAsyGC5ncmFuYXJ5LnYxLlNraXBwZWRFbnRyeSI9CgxTa2lwcGVkRW50cnkSDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCSIgChBHZXRNZW1iZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoRR2V0TWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXIiSwoSTGlzdE1lbWJlcnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBXF1ZXJ5GPQIIAEoCSJTChNMaXN0TWVtYmVyc1Jlc3BvbnNlEiMKB21lbWJlcnMYASADKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAki6gEKE1VwZGF0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIvCgt1cGRhdGVfbWFzaxgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgFIAEoCRIMCgRyb2xlGAYgASgJEhUKDWFsbF9kb2N1bWVudHMYByABKAgSDQoFZW1haWwYCCABKAkSEwoLZGVhY3RpdmF0ZWQYCSABKAgiTAoUVXBkYXRlTWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISEAoId2FybmluZ3MYAiADKAkicQoaUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIxCg5pbnZpdGF0aW9uX3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIm0KG1Jlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIqCgppbnZpdGF0aW9uGAIgASgLMhYuZ3JhbmFyeS52MS5JbnZpdGF0aW9uIkIKHlJlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiRQofUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlciJRCgxTaWduSW5Qb2xpY3kSHQoVcmVxdWlyZV9zZWNvbmRfZmFjdG9yGAEgASgIEiIKA3NzbxgCIAEoCzIVLmdyYW5hcnkudjEuU3NvUG9saWN5IjUKCVNzb1BvbGljeRIQCghyZXF1aXJlZBgBIAEoCBIWCg5leGVtcHRfbWVtYmVycxgCIAMoCSJrChRSZWxpbmtNZW1iZXJzUmVxdWVzdBIOCgRuYW1lGAEgASgJSAASDQoDYWxsGAIgASgISAASFQoNZm9yZ2V0X2dyb3VwcxgDIAEoCBISCgpyZXF1ZXN0X2lkGAQgASgJQgkKB21lbWJlcnMiJgoVUmVsaW5rTWVtYmVyc1Jlc3BvbnNlEg0KBWNvdW50GAEgASgFIhgKFkdldFNpZ25JblBvbGljeVJlcXVlc3QiQwoXR2V0U2lnbkluUG9saWN5UmVzcG9uc2USKAoGcG9saWN5GAEgASgLMhguZ3JhbmFyeS52MS5TaWduSW5Qb2xpY3kiWQoZVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBIoCgZwb2xpY3kYASABKAsyGC5ncmFuYXJ5LnYxLlNpZ25JblBvbGljeRISCgpyZXF1ZXN0X2lkGAIgASgJIkYKGlVwZGF0ZVNpZ25JblBvbGljeVJlc3BvbnNlEigKBnBvbGljeRgBIAEoCzIYLmdyYW5hcnkudjEuU2lnbkluUG9saWN5IlAKE0RlbGV0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEhcKD3Jldm9rZV9hcGlfa2V5cxgDIAEoCCJZCg1TaWduSW5SZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEhIKBGNvZGUY9AggASgJQgOAAQEiNgoOU2lnbkluUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiIqChRHZXRJbnZpdGF0aW9uUmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBIjYKFUdldEludml0YXRpb25SZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkikQEKF0FjY2VwdEludml0YXRpb25SZXF1ZXN0EhIKBXRva2VuGAEgASgJQgOAAQESFQoIcGFzc3dvcmQYAiABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBEjcKEW5ld19zZWNvbmRfZmFjdG9yGPUIIAEoCzIbLmdyYW5hcnkudjEuTmV3U2Vjb25kRmFjdG9yIl4KGEFjY2VwdEludml0YXRpb25SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhwKDnJlY292ZXJ5X2NvZGVzGPQIIAMoCUIDgAEBInwKFUNoYW5nZVBhc3N3b3JkUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIZCgxuZXdfcGFzc3dvcmQYBCABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBIj4KFkNoYW5nZVBhc3N3b3JkUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiJxChpQcmVwYXJlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIdChBpbnZpdGF0aW9uX3Rva2VuGAQgASgJQgOAAQEiawobUHJlcGFyZVNlY29uZEZhY3RvclJlc3BvbnNlEg8KAmlkGAEgASgJQgOAAQESEwoGc2VjcmV0GAIgASgJQgOAAQESEAoDdXJpGAMgASgJQgOAAQESFAoHcXJfY29kZRgEIAEoDEIDgAEBIjUKD05ld1NlY29uZEZhY3RvchIPCgJpZBgBIAEoCUIDgAEBEhEKBGNvZGUYAiABKAlCA4ABASLYAQoZQ2hhbmdlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIRCgRjb2RlGAQgASgJQgOAAQESOAoRbmV3X3NlY29uZF9mYWN0b3IYBSABKAsyGy5ncmFuYXJ5LnYxLk5ld1NlY29uZEZhY3RvckgAEhwKEm5ld19yZWNvdmVyeV9jb2RlcxgGIAEoCEgAEhAKBnJlbW92ZRgHIAEoCEgAQggKBmNoYW5nZSJfChpDaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhsKDnJlY292ZXJ5X2NvZGVzGAIgAygJQgOAAQEiKgoYQmVnaW5TaW5nbGVTaWduT25SZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSJRChlCZWdpblNpbmdsZVNpZ25PblJlc3BvbnNlEh4KEWF1dGhvcml6YXRpb25fdXJsGAEgASgJQgOAAQESFAoHYXR0ZW1wdBgCIAEoCUIDgAEBIkwKGUZpbmlzaFNpbmdsZVNpZ25PblJlcXVlc3QSFAoHYXR0ZW1wdBgBIAEoCUIDgAEBEhkKDGNhbGxiYWNrX3VybBgCIAEoCUIDgAEBIkIKGkZpbmlzaFNpbmdsZVNpZ25PblJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24iJAoOU2lnbk91dFJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABASJBCg1Tb3VyY2VBY2NvdW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZtZW1iZXIYAyABKAkiWQoZTGlzdFNvdXJjZUFjY291bnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIVCg11bmxpbmtlZF9vbmx5GAMgASgIImIKGkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlEisKCGFjY291bnRzGAEgAygLMhkuZ3JhbmFyeS52MS5Tb3VyY2VBY2NvdW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJPChhMaW5rU291cmNlQWNjb3VudFJlcXVlc3QSDwoHYWNjb3VudBgBIAEoCRIOCgZtZW1iZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCTLVCQoNTWVtYmVyU2VydmljZRJRCgxDcmVhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEmMKEkJhdGNoQ3JlYXRlTWVtYmVycxIlLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVxdWVzdBomLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USTQoJR2V0TWVtYmVyEhwuZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXNwb25zZSIDkAIBElMKC0xpc3RNZW1iZXJzEh4uZ3JhbmFyeS52MS5MaXN0TWVtYmVyc1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RNZW1iZXJzUmVzcG9uc2UiA5ACARJWCgxVcGRhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlc3BvbnNlIgOQAgISZgoTUmVzZXRNZW1iZXJQYXNzd29yZBImLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QaJy5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRJ3ChdSZXNldE1lbWJlclNlY29uZEZhY3RvchIqLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXF1ZXN0GisuZ3JhbmFyeS52MS5SZXNldE1lbWJlclNlY29uZEZhY3RvclJlc3BvbnNlIgOQAgISTAoMRGVsZXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5EZWxldGVNZW1iZXJSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISVAoNUmVsaW5rTWVtYmVycxIgLmdyYW5hcnkudjEuUmVsaW5rTWVtYmVyc1JlcXVlc3QaIS5ncmFuYXJ5LnYxLlJlbGlua01lbWJlcnNSZXNwb25zZRJfCg9HZXRTaWduSW5Qb2xpY3kSIi5ncmFuYXJ5LnYxLkdldFNpZ25JblBvbGljeVJlcXVlc3QaIy5ncmFuYXJ5LnYxLkdldFNpZ25JblBvbGljeVJlc3BvbnNlIgOQAgESaAoSVXBkYXRlU2lnbkluUG9saWN5EiUuZ3JhbmFyeS52MS5VcGRhdGVTaWduSW5Qb2xpY3lSZXF1ZXN0GiYuZ3JhbmFyeS52MS5VcGRhdGVTaWduSW5Qb2xpY3lSZXNwb25zZSIDkAICEmgKEkxpc3RTb3VyY2VBY2NvdW50cxIlLmdyYW5hcnkudjEuTGlzdFNvdXJjZUFjY291bnRzUmVxdWVzdBomLmdyYW5hcnkudjEuTGlzdFNvdXJjZUFjY291bnRzUmVzcG9uc2UiA5ACARJWChFMaW5rU291cmNlQWNjb3VudBIkLmdyYW5hcnkudjEuTGlua1NvdXJjZUFjY291bnRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgIytwYKDlNlc3Npb25TZXJ2aWNlEj8KBlNpZ25JbhIZLmdyYW5hcnkudjEuU2lnbkluUmVxdWVzdBoaLmdyYW5hcnkudjEuU2lnbkluUmVzcG9uc2USVAoNR2V0SW52aXRhdGlvbhIgLmdyYW5hcnkudjEuR2V0SW52aXRhdGlvblJlcXVlc3QaIS5ncmFuYXJ5LnYxLkdldEludml0YXRpb25SZXNwb25zZRJdChBBY2NlcHRJbnZpdGF0aW9uEiMuZ3JhbmFyeS52MS5BY2NlcHRJbnZpdGF0aW9uUmVxdWVzdBokLmdyYW5hcnkudjEuQWNjZXB0SW52aXRhdGlvblJlc3BvbnNlElcKDkNoYW5nZVBhc3N3b3JkEiEuZ3JhbmFyeS52MS5DaGFuZ2VQYXNzd29yZFJlcXVlc3QaIi5ncmFuYXJ5LnYxLkNoYW5nZVBhc3N3b3JkUmVzcG9uc2USZgoTUHJlcGFyZVNlY29uZEZhY3RvchImLmdyYW5hcnkudjEuUHJlcGFyZVNlY29uZEZhY3RvclJlcXVlc3QaJy5ncmFuYXJ5LnYxLlByZXBhcmVTZWNvbmRGYWN0b3JSZXNwb25zZRJjChJDaGFuZ2VTZWNvbmRGYWN0b3ISJS5ncmFuYXJ5LnYxLkNoYW5nZVNlY29uZEZhY3RvclJlcXVlc3QaJi5ncmFuYXJ5LnYxLkNoYW5nZVNlY29uZEZhY3RvclJlc3BvbnNlEmAKEUJlZ2luU2luZ2xlU2lnbk9uEiQuZ3JhbmFyeS52MS5CZWdpblNpbmdsZVNpZ25PblJlcXVlc3QaJS5ncmFuYXJ5LnYxLkJlZ2luU2luZ2xlU2lnbk9uUmVzcG9uc2USYwoSRmluaXNoU2luZ2xlU2lnbk9uEiUuZ3JhbmFyeS52MS5GaW5pc2hTaW5nbGVTaWduT25SZXF1ZXN0GiYuZ3JhbmFyeS52MS5GaW5pc2hTaW5nbGVTaWduT25SZXNwb25zZRJCCgdTaWduT3V0EhouZ3JhbmFyeS52MS5TaWduT3V0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
+  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSLFBAoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCRIaChFoYXNfc2Vjb25kX2ZhY3Rvchj0CCABKAgSDwoHc3ViamVjdBgVIAEoCRIuCgppZGVudGl0aWVzGBYgAygLMhouZ3JhbmFyeS52MS5NZW1iZXJJZGVudGl0eRIVCg1mb3JtZXJfZW1haWxzGBcgAygJEhMKC2RlYWN0aXZhdGVkGBggASgIEhMKC3Byb3Zpc2lvbmVkGBkgASgIEhoKEnByb3Zpc2lvbmVkX2dyb3VwcxgaIAMoCRIXCg9zY2ltX2F0dHJpYnV0ZXMYGyABKAkSMgoPZWFybGllcl9ob2xkZXJzGBwgAygLMhkuZ3JhbmFyeS52MS5FYXJsaWVySG9sZGVyInAKDUVhcmxpZXJIb2xkZXISEQoJcHJpbmNpcGFsGAEgASgJEiwKCGVuZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZtZW1iZXIYAyABKAkSDgoGdmFjYW50GAQgASgIIpwBCg5NZW1iZXJJZGVudGl0eRIOCgZpc3N1ZXIYASABKAkSDwoHc3ViamVjdBgCIAEoCRIOCgZncm91cHMYAyADKAkSGQoRZ3JvdXBzX2luY29tcGxldGUYBCABKAgSDQoFcm9sZXMYBSADKAkSLwoLZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wImMKCkludml0YXRpb24SEAoDdXJsGAEgASgJQgOAAQESEgoFdG9rZW4YAiABKAlCA4ABARIvCgtleHBpcmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTgoHU2Vzc2lvbhISCgV0b2tlbhgBIAEoCUIDgAEBEi8KC2V4cGlyZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK9AQoTQ3JlYXRlTWVtYmVyUmVxdWVzdBINCgVlbWFpbBgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIxCg5pbnZpdGF0aW9uX3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludml0YXRpb24YBSABKAgSEgoKcmVxdWVzdF9pZBgGIAEoCSJ4ChRDcmVhdGVNZW1iZXJSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIqCgppbnZpdGF0aW9uGAIgASgLMhYuZ3JhbmFyeS52MS5JbnZpdGF0aW9uEhAKCHdhcm5pbmdzGAMgAygJIq4BChlCYXRjaENyZWF0ZU1lbWJlcnNSZXF1ZXN0EgwKBGxpc3QYASABKAkSJwoGZ3JhbnRzGAIgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYAyADKAkSMQoOaW52aXRhdGlvbl90dGwYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPc2tpcF9pbnZpdGF0aW9uGAUgASgIIngKGkJhdGNoQ3JlYXRlTWVtYmVyc1Jlc3BvbnNlEi8KBWFkZGVkGAEgAygLMiAuZ3JhbmFyeS52MS5DcmVhdGVNZW1iZXJSZXNwb25zZRIpCgdza2lwcGVkGAIgAygLMhguZ3JhbmFyeS52MS5Ta2lwcGVkRW50cnkiPQoMU2tpcHBlZEVudHJ5EgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEg8KB21lc3NhZ2UYAyABKAkiIAoQR2V0TWVtYmVyUmVxdWVzdBIMCgRuYW1lGAEgASgJIjcKEUdldE1lbWJlclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyIksKEkxpc3RNZW1iZXJzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIOCgVxdWVyeRj0CCABKAkiUwoTTGlzdE1lbWJlcnNSZXNwb25zZRIjCgdtZW1iZXJzGAEgAygLMhIuZ3JhbmFyeS52MS5NZW1iZXISFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIv8BChNVcGRhdGVNZW1iZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkSJwoGZ3JhbnRzGAIgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYAyADKAkSLwoLdXBkYXRlX21hc2sYBCABKAsyGi5nb29nbGUucHJvdG9idWYuRmllbGRNYXNrEhIKCnJlcXVlc3RfaWQYBSABKAkSDAoEcm9sZRgGIAEoCRIVCg1hbGxfZG9jdW1lbnRzGAcgASgIEg0KBWVtYWlsGAggASgJEhMKC2RlYWN0aXZhdGVkGAkgASgIEhMKC2dyYW50c19mcm9tGAogASgJIkwKFFVwZGF0ZU1lbWJlclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEhAKCHdhcm5pbmdzGAIgAygJInEKGlJlc2V0TWVtYmVyUGFzc3dvcmRSZXF1ZXN0EgwKBG5hbWUYASABKAkSMQoOaW52aXRhdGlvbl90dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKcmVxdWVzdF9pZBgDIAEoCSJtChtSZXNldE1lbWJlclBhc3N3b3JkUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISKgoKaW52aXRhdGlvbhgCIAEoCzIWLmdyYW5hcnkudjEuSW52aXRhdGlvbiJCCh5SZXNldE1lbWJlclNlY29uZEZhY3RvclJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJIkUKH1Jlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXIifQoMU2lnbkluUG9saWN5Eh0KFXJlcXVpcmVfc2Vjb25kX2ZhY3RvchgBIAEoCBIiCgNzc28YAiABKAsyFS5ncmFuYXJ5LnYxLlNzb1BvbGljeRIZCgxyZXF1aXJlX3NjaW0YAyABKAhIAIgBAUIPCg1fcmVxdWlyZV9zY2ltIjUKCVNzb1BvbGljeRIQCghyZXF1aXJlZBgBIAEoCBIWCg5leGVtcHRfbWVtYmVycxgCIAMoCSJrChRSZWxpbmtNZW1iZXJzUmVxdWVzdBIOCgRuYW1lGAEgASgJSAASDQoDYWxsGAIgASgISAASFQoNZm9yZ2V0X2dyb3VwcxgDIAEoCBISCgpyZXF1ZXN0X2lkGAQgASgJQgkKB21lbWJlcnMiJgoVUmVsaW5rTWVtYmVyc1Jlc3BvbnNlEg0KBWNvdW50GAEgASgFIhgKFkdldFNpZ25JblBvbGljeVJlcXVlc3QiQwoXR2V0U2lnbkluUG9saWN5UmVzcG9uc2USKAoGcG9saWN5GAEgASgLMhguZ3JhbmFyeS52MS5TaWduSW5Qb2xpY3kiWQoZVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBIoCgZwb2xpY3kYASABKAsyGC5ncmFuYXJ5LnYxLlNpZ25JblBvbGljeRISCgpyZXF1ZXN0X2lkGAIgASgJIkYKGlVwZGF0ZVNpZ25JblBvbGljeVJlc3BvbnNlEigKBnBvbGljeRgBIAEoCzIYLmdyYW5hcnkudjEuU2lnbkluUG9saWN5ImYKE0RlbGV0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEhcKD3Jldm9rZV9hcGlfa2V5cxgDIAEoCBIUCgxhbGxvd19yZXR1cm4YHiABKAgiWQoNU2lnbkluUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBIjYKDlNpZ25JblJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24iKgoUR2V0SW52aXRhdGlvblJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABASI2ChVHZXRJbnZpdGF0aW9uUmVzcG9uc2USDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJIpEBChdBY2NlcHRJbnZpdGF0aW9uUmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBEhUKCHBhc3N3b3JkGAIgASgJQgOAAQESEgoEY29kZRj0CCABKAlCA4ABARI3ChFuZXdfc2Vjb25kX2ZhY3Rvchj1CCABKAsyGy5ncmFuYXJ5LnYxLk5ld1NlY29uZEZhY3RvciJeChhBY2NlcHRJbnZpdGF0aW9uUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbhIcCg5yZWNvdmVyeV9jb2Rlcxj0CCADKAlCA4ABASJ8ChVDaGFuZ2VQYXNzd29yZFJlcXVlc3QSDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJEhUKCHBhc3N3b3JkGAMgASgJQgOAAQESGQoMbmV3X3Bhc3N3b3JkGAQgASgJQgOAAQESEgoEY29kZRj0CCABKAlCA4ABASI+ChZDaGFuZ2VQYXNzd29yZFJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24icQoaUHJlcGFyZVNlY29uZEZhY3RvclJlcXVlc3QSDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJEhUKCHBhc3N3b3JkGAMgASgJQgOAAQESHQoQaW52aXRhdGlvbl90b2tlbhgEIAEoCUIDgAEBImsKG1ByZXBhcmVTZWNvbmRGYWN0b3JSZXNwb25zZRIPCgJpZBgBIAEoCUIDgAEBEhMKBnNlY3JldBgCIAEoCUIDgAEBEhAKA3VyaRgDIAEoCUIDgAEBEhQKB3FyX2NvZGUYBCABKAxCA4ABASI1Cg9OZXdTZWNvbmRGYWN0b3ISDwoCaWQYASABKAlCA4ABARIRCgRjb2RlGAIgASgJQgOAAQEi2AEKGUNoYW5nZVNlY29uZEZhY3RvclJlcXVlc3QSDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJEhUKCHBhc3N3b3JkGAMgASgJQgOAAQESEQoEY29kZRgEIAEoCUIDgAEBEjgKEW5ld19zZWNvbmRfZmFjdG9yGAUgASgLMhsuZ3JhbmFyeS52MS5OZXdTZWNvbmRGYWN0b3JIABIcChJuZXdfcmVjb3ZlcnlfY29kZXMYBiABKAhIABIQCgZyZW1vdmUYByABKAhIAEIICgZjaGFuZ2UiXwoaQ2hhbmdlU2Vjb25kRmFjdG9yUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbhIbCg5yZWNvdmVyeV9jb2RlcxgCIAMoCUIDgAEBIioKGEJlZ2luU2luZ2xlU2lnbk9uUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkiUQoZQmVnaW5TaW5nbGVTaWduT25SZXNwb25zZRIeChFhdXRob3JpemF0aW9uX3VybBgBIAEoCUIDgAEBEhQKB2F0dGVtcHQYAiABKAlCA4ABASJMChlGaW5pc2hTaW5nbGVTaWduT25SZXF1ZXN0EhQKB2F0dGVtcHQYASABKAlCA4ABARIZCgxjYWxsYmFja191cmwYAiABKAlCA4ABASJCChpGaW5pc2hTaW5nbGVTaWduT25SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uIiQKDlNpZ25PdXRSZXF1ZXN0EhIKBXRva2VuGAEgASgJQgOAAQEiQQoNU291cmNlQWNjb3VudBIKCgJpZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDgoGbWVtYmVyGAMgASgJIlkKGUxpc3RTb3VyY2VBY2NvdW50c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSFQoNdW5saW5rZWRfb25seRgDIAEoCCJiChpMaXN0U291cmNlQWNjb3VudHNSZXNwb25zZRIrCghhY2NvdW50cxgBIAMoCzIZLmdyYW5hcnkudjEuU291cmNlQWNjb3VudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiTwoYTGlua1NvdXJjZUFjY291bnRSZXF1ZXN0Eg8KB2FjY291bnQYASABKAkSDgoGbWVtYmVyGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAky1QkKDU1lbWJlclNlcnZpY2USUQoMQ3JlYXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5DcmVhdGVNZW1iZXJSZXF1ZXN0GiAuZ3JhbmFyeS52MS5DcmVhdGVNZW1iZXJSZXNwb25zZRJjChJCYXRjaENyZWF0ZU1lbWJlcnMSJS5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlTWVtYmVyc1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlTWVtYmVyc1Jlc3BvbnNlEk0KCUdldE1lbWJlchIcLmdyYW5hcnkudjEuR2V0TWVtYmVyUmVxdWVzdBodLmdyYW5hcnkudjEuR2V0TWVtYmVyUmVzcG9uc2UiA5ACARJTCgtMaXN0TWVtYmVycxIeLmdyYW5hcnkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlIgOQAgESVgoMVXBkYXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5VcGRhdGVNZW1iZXJSZXF1ZXN0GiAuZ3JhbmFyeS52MS5VcGRhdGVNZW1iZXJSZXNwb25zZSIDkAICEmYKE1Jlc2V0TWVtYmVyUGFzc3dvcmQSJi5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyUGFzc3dvcmRSZXF1ZXN0GicuZ3JhbmFyeS52MS5SZXNldE1lbWJlclBhc3N3b3JkUmVzcG9uc2USdwoXUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3ISKi5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVxdWVzdBorLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXNwb25zZSIDkAICEkwKDERlbGV0ZU1lbWJlchIfLmdyYW5hcnkudjEuRGVsZXRlTWVtYmVyUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICElQKDVJlbGlua01lbWJlcnMSIC5ncmFuYXJ5LnYxLlJlbGlua01lbWJlcnNSZXF1ZXN0GiEuZ3JhbmFyeS52MS5SZWxpbmtNZW1iZXJzUmVzcG9uc2USXwoPR2V0U2lnbkluUG9saWN5EiIuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXNwb25zZSIDkAIBEmgKElVwZGF0ZVNpZ25JblBvbGljeRIlLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBomLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVzcG9uc2UiA5ACAhJoChJMaXN0U291cmNlQWNjb3VudHMSJS5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlIgOQAgESVgoRTGlua1NvdXJjZUFjY291bnQSJC5ncmFuYXJ5LnYxLkxpbmtTb3VyY2VBY2NvdW50UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICMrcGCg5TZXNzaW9uU2VydmljZRI/CgZTaWduSW4SGS5ncmFuYXJ5LnYxLlNpZ25JblJlcXVlc3QaGi5ncmFuYXJ5LnYxLlNpZ25JblJlc3BvbnNlElQKDUdldEludml0YXRpb24SIC5ncmFuYXJ5LnYxLkdldEludml0YXRpb25SZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRJbnZpdGF0aW9uUmVzcG9uc2USXQoQQWNjZXB0SW52aXRhdGlvbhIjLmdyYW5hcnkudjEuQWNjZXB0SW52aXRhdGlvblJlcXVlc3QaJC5ncmFuYXJ5LnYxLkFjY2VwdEludml0YXRpb25SZXNwb25zZRJXCg5DaGFuZ2VQYXNzd29yZBIhLmdyYW5hcnkudjEuQ2hhbmdlUGFzc3dvcmRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5DaGFuZ2VQYXNzd29yZFJlc3BvbnNlEmYKE1ByZXBhcmVTZWNvbmRGYWN0b3ISJi5ncmFuYXJ5LnYxLlByZXBhcmVTZWNvbmRGYWN0b3JSZXF1ZXN0GicuZ3JhbmFyeS52MS5QcmVwYXJlU2Vjb25kRmFjdG9yUmVzcG9uc2USYwoSQ2hhbmdlU2Vjb25kRmFjdG9yEiUuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXF1ZXN0GiYuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRJgChFCZWdpblNpbmdsZVNpZ25PbhIkLmdyYW5hcnkudjEuQmVnaW5TaW5nbGVTaWduT25SZXF1ZXN0GiUuZ3JhbmFyeS52MS5CZWdpblNpbmdsZVNpZ25PblJlc3BvbnNlEmMKEkZpbmlzaFNpbmdsZVNpZ25PbhIlLmdyYW5hcnkudjEuRmluaXNoU2luZ2xlU2lnbk9uUmVxdWVzdBomLmdyYW5hcnkudjEuRmluaXNoU2luZ2xlU2lnbk9uUmVzcG9uc2USQgoHU2lnbk91dBIaLmdyYW5hcnkudjEuU2lnbk91dFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
 
 /**
  * A person who signs in to a tenant.
@@ -146,6 +146,13 @@ export type Member = Message<"granary.v1.Member"> & {
    * @generated from field: string scim_attributes = 27;
    */
   scimAttributes: string;
+
+  /**
+   * Who had the address before, oldest first. The member does not get what access rules granted to them.
+   *
+   * @generated from field: repeated granary.v1.EarlierHolder earlier_holders = 28;
+   */
+  earlierHolders: EarlierHolder[];
 };
 
 /**
@@ -154,6 +161,48 @@ export type Member = Message<"granary.v1.Member"> & {
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
   messageDesc(file_granary_v1_member, 0);
+
+/**
+ * A period in which an address was another member's, or nobody's.
+ *
+ * @generated from message granary.v1.EarlierHolder
+ */
+export type EarlierHolder = Message<"granary.v1.EarlierHolder"> & {
+  /**
+   * The principal that names the period in access rules.
+   *
+   * @generated from field: string principal = 1;
+   */
+  principal: string;
+
+  /**
+   * When the period ended.
+   *
+   * @generated from field: google.protobuf.Timestamp end_time = 2;
+   */
+  endTime?: Timestamp;
+
+  /**
+   * The address of the member who has its grants. Empty if nobody has them.
+   *
+   * @generated from field: string member = 3;
+   */
+  member: string;
+
+  /**
+   * No member had the address in this period.
+   *
+   * @generated from field: bool vacant = 4;
+   */
+  vacant: boolean;
+};
+
+/**
+ * Describes the message granary.v1.EarlierHolder.
+ * Use `create(EarlierHolderSchema)` to create a new message.
+ */
+export const EarlierHolderSchema: GenMessage<EarlierHolder> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 1);
 
 /**
  * A member's account at an identity provider.
@@ -208,7 +257,7 @@ export type MemberIdentity = Message<"granary.v1.MemberIdentity"> & {
  * Use `create(MemberIdentitySchema)` to create a new message.
  */
 export const MemberIdentitySchema: GenMessage<MemberIdentity> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 1);
+  messageDesc(file_granary_v1_member, 2);
 
 /**
  * A link with which a member sets their password. It works once. It also stops working if the API
@@ -242,7 +291,7 @@ export type Invitation = Message<"granary.v1.Invitation"> & {
  * Use `create(InvitationSchema)` to create a new message.
  */
 export const InvitationSchema: GenMessage<Invitation> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 2);
+  messageDesc(file_granary_v1_member, 3);
 
 /**
  * A member's session.
@@ -270,7 +319,7 @@ export type Session = Message<"granary.v1.Session"> & {
  * Use `create(SessionSchema)` to create a new message.
  */
 export const SessionSchema: GenMessage<Session> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 3);
+  messageDesc(file_granary_v1_member, 4);
 
 /**
  * @generated from message granary.v1.CreateMemberRequest
@@ -323,7 +372,7 @@ export type CreateMemberRequest = Message<"granary.v1.CreateMemberRequest"> & {
  * Use `create(CreateMemberRequestSchema)` to create a new message.
  */
 export const CreateMemberRequestSchema: GenMessage<CreateMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 4);
+  messageDesc(file_granary_v1_member, 5);
 
 /**
  * @generated from message granary.v1.CreateMemberResponse
@@ -354,7 +403,7 @@ export type CreateMemberResponse = Message<"granary.v1.CreateMemberResponse"> & 
  * Use `create(CreateMemberResponseSchema)` to create a new message.
  */
 export const CreateMemberResponseSchema: GenMessage<CreateMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 5);
+  messageDesc(file_granary_v1_member, 6);
 
 /**
  * @generated from message granary.v1.BatchCreateMembersRequest
@@ -396,7 +445,7 @@ export type BatchCreateMembersRequest = Message<"granary.v1.BatchCreateMembersRe
  * Use `create(BatchCreateMembersRequestSchema)` to create a new message.
  */
 export const BatchCreateMembersRequestSchema: GenMessage<BatchCreateMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 6);
+  messageDesc(file_granary_v1_member, 7);
 
 /**
  * @generated from message granary.v1.BatchCreateMembersResponse
@@ -420,7 +469,7 @@ export type BatchCreateMembersResponse = Message<"granary.v1.BatchCreateMembersR
  * Use `create(BatchCreateMembersResponseSchema)` to create a new message.
  */
 export const BatchCreateMembersResponseSchema: GenMessage<BatchCreateMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 7);
+  messageDesc(file_granary_v1_member, 8);
 
 /**
  * A part of a list for which no member was added.
@@ -451,7 +500,7 @@ export type SkippedEntry = Message<"granary.v1.SkippedEntry"> & {
  * Use `create(SkippedEntrySchema)` to create a new message.
  */
 export const SkippedEntrySchema: GenMessage<SkippedEntry> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 8);
+  messageDesc(file_granary_v1_member, 9);
 
 /**
  * @generated from message granary.v1.GetMemberRequest
@@ -470,7 +519,7 @@ export type GetMemberRequest = Message<"granary.v1.GetMemberRequest"> & {
  * Use `create(GetMemberRequestSchema)` to create a new message.
  */
 export const GetMemberRequestSchema: GenMessage<GetMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 9);
+  messageDesc(file_granary_v1_member, 10);
 
 /**
  * @generated from message granary.v1.GetMemberResponse
@@ -487,7 +536,7 @@ export type GetMemberResponse = Message<"granary.v1.GetMemberResponse"> & {
  * Use `create(GetMemberResponseSchema)` to create a new message.
  */
 export const GetMemberResponseSchema: GenMessage<GetMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 10);
+  messageDesc(file_granary_v1_member, 11);
 
 /**
  * @generated from message granary.v1.ListMembersRequest
@@ -520,7 +569,7 @@ export type ListMembersRequest = Message<"granary.v1.ListMembersRequest"> & {
  * Use `create(ListMembersRequestSchema)` to create a new message.
  */
 export const ListMembersRequestSchema: GenMessage<ListMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 11);
+  messageDesc(file_granary_v1_member, 12);
 
 /**
  * @generated from message granary.v1.ListMembersResponse
@@ -544,7 +593,7 @@ export type ListMembersResponse = Message<"granary.v1.ListMembersResponse"> & {
  * Use `create(ListMembersResponseSchema)` to create a new message.
  */
 export const ListMembersResponseSchema: GenMessage<ListMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 12);
+  messageDesc(file_granary_v1_member, 13);
 
 /**
  * @generated from message granary.v1.UpdateMemberRequest
@@ -568,8 +617,8 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
   groups: string[];
 
   /**
-   * The fields to change: groups, and one of grants, role and role_in_scopes. Or else only email, or
-   * only deactivated.
+   * The fields to change: groups, and one of grants, role and role_in_scopes. Or else only one of
+   * email, deactivated and grants_from.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 4;
    */
@@ -611,6 +660,14 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
    * @generated from field: bool deactivated = 9;
    */
   deactivated: boolean;
+
+  /**
+   * Moves to the member what access rules granted to earlier holders of an address: to all of them if this
+   * is the address, or to one if it is their principal.
+   *
+   * @generated from field: string grants_from = 10;
+   */
+  grantsFrom: string;
 };
 
 /**
@@ -618,7 +675,7 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
  * Use `create(UpdateMemberRequestSchema)` to create a new message.
  */
 export const UpdateMemberRequestSchema: GenMessage<UpdateMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 13);
+  messageDesc(file_granary_v1_member, 14);
 
 /**
  * @generated from message granary.v1.UpdateMemberResponse
@@ -642,7 +699,7 @@ export type UpdateMemberResponse = Message<"granary.v1.UpdateMemberResponse"> & 
  * Use `create(UpdateMemberResponseSchema)` to create a new message.
  */
 export const UpdateMemberResponseSchema: GenMessage<UpdateMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 14);
+  messageDesc(file_granary_v1_member, 15);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordRequest
@@ -675,7 +732,7 @@ export type ResetMemberPasswordRequest = Message<"granary.v1.ResetMemberPassword
  * Use `create(ResetMemberPasswordRequestSchema)` to create a new message.
  */
 export const ResetMemberPasswordRequestSchema: GenMessage<ResetMemberPasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 15);
+  messageDesc(file_granary_v1_member, 16);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordResponse
@@ -697,7 +754,7 @@ export type ResetMemberPasswordResponse = Message<"granary.v1.ResetMemberPasswor
  * Use `create(ResetMemberPasswordResponseSchema)` to create a new message.
  */
 export const ResetMemberPasswordResponseSchema: GenMessage<ResetMemberPasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 16);
+  messageDesc(file_granary_v1_member, 17);
 
 /**
  * @generated from message granary.v1.ResetMemberSecondFactorRequest
@@ -723,7 +780,7 @@ export type ResetMemberSecondFactorRequest = Message<"granary.v1.ResetMemberSeco
  * Use `create(ResetMemberSecondFactorRequestSchema)` to create a new message.
  */
 export const ResetMemberSecondFactorRequestSchema: GenMessage<ResetMemberSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 17);
+  messageDesc(file_granary_v1_member, 18);
 
 /**
  * @generated from message granary.v1.ResetMemberSecondFactorResponse
@@ -740,7 +797,7 @@ export type ResetMemberSecondFactorResponse = Message<"granary.v1.ResetMemberSec
  * Use `create(ResetMemberSecondFactorResponseSchema)` to create a new message.
  */
 export const ResetMemberSecondFactorResponseSchema: GenMessage<ResetMemberSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 18);
+  messageDesc(file_granary_v1_member, 19);
 
 /**
  * A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
@@ -762,6 +819,13 @@ export type SignInPolicy = Message<"granary.v1.SignInPolicy"> & {
    * @generated from field: granary.v1.SsoPolicy sso = 2;
    */
   sso?: SsoPolicy;
+
+  /**
+   * A sign-in adds no member, so only SCIM and admins do. If it is unset in an update, it stays as it is.
+   *
+   * @generated from field: optional bool require_scim = 3;
+   */
+  requireScim?: boolean;
 };
 
 /**
@@ -769,7 +833,7 @@ export type SignInPolicy = Message<"granary.v1.SignInPolicy"> & {
  * Use `create(SignInPolicySchema)` to create a new message.
  */
 export const SignInPolicySchema: GenMessage<SignInPolicy> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 19);
+  messageDesc(file_granary_v1_member, 20);
 
 /**
  * Whether members must use single sign-on.
@@ -797,7 +861,7 @@ export type SsoPolicy = Message<"granary.v1.SsoPolicy"> & {
  * Use `create(SsoPolicySchema)` to create a new message.
  */
 export const SsoPolicySchema: GenMessage<SsoPolicy> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 20);
+  messageDesc(file_granary_v1_member, 21);
 
 /**
  * @generated from message granary.v1.RelinkMembersRequest
@@ -845,7 +909,7 @@ export type RelinkMembersRequest = Message<"granary.v1.RelinkMembersRequest"> & 
  * Use `create(RelinkMembersRequestSchema)` to create a new message.
  */
 export const RelinkMembersRequestSchema: GenMessage<RelinkMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 21);
+  messageDesc(file_granary_v1_member, 22);
 
 /**
  * @generated from message granary.v1.RelinkMembersResponse
@@ -864,7 +928,7 @@ export type RelinkMembersResponse = Message<"granary.v1.RelinkMembersResponse"> 
  * Use `create(RelinkMembersResponseSchema)` to create a new message.
  */
 export const RelinkMembersResponseSchema: GenMessage<RelinkMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 22);
+  messageDesc(file_granary_v1_member, 23);
 
 /**
  * @generated from message granary.v1.GetSignInPolicyRequest
@@ -877,7 +941,7 @@ export type GetSignInPolicyRequest = Message<"granary.v1.GetSignInPolicyRequest"
  * Use `create(GetSignInPolicyRequestSchema)` to create a new message.
  */
 export const GetSignInPolicyRequestSchema: GenMessage<GetSignInPolicyRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 23);
+  messageDesc(file_granary_v1_member, 24);
 
 /**
  * @generated from message granary.v1.GetSignInPolicyResponse
@@ -894,7 +958,7 @@ export type GetSignInPolicyResponse = Message<"granary.v1.GetSignInPolicyRespons
  * Use `create(GetSignInPolicyResponseSchema)` to create a new message.
  */
 export const GetSignInPolicyResponseSchema: GenMessage<GetSignInPolicyResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 24);
+  messageDesc(file_granary_v1_member, 25);
 
 /**
  * @generated from message granary.v1.UpdateSignInPolicyRequest
@@ -918,7 +982,7 @@ export type UpdateSignInPolicyRequest = Message<"granary.v1.UpdateSignInPolicyRe
  * Use `create(UpdateSignInPolicyRequestSchema)` to create a new message.
  */
 export const UpdateSignInPolicyRequestSchema: GenMessage<UpdateSignInPolicyRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 25);
+  messageDesc(file_granary_v1_member, 26);
 
 /**
  * @generated from message granary.v1.UpdateSignInPolicyResponse
@@ -935,7 +999,7 @@ export type UpdateSignInPolicyResponse = Message<"granary.v1.UpdateSignInPolicyR
  * Use `create(UpdateSignInPolicyResponseSchema)` to create a new message.
  */
 export const UpdateSignInPolicyResponseSchema: GenMessage<UpdateSignInPolicyResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 26);
+  messageDesc(file_granary_v1_member, 27);
 
 /**
  * @generated from message granary.v1.DeleteMemberRequest
@@ -961,6 +1025,14 @@ export type DeleteMemberRequest = Message<"granary.v1.DeleteMemberRequest"> & {
    * @generated from field: bool revoke_api_keys = 3;
    */
   revokeApiKeys: boolean;
+
+  /**
+   * Lets a deactivated member sign in as a new one afterwards. Otherwise they stay out until an admin or SCIM
+   * adds them again.
+   *
+   * @generated from field: bool allow_return = 30;
+   */
+  allowReturn: boolean;
 };
 
 /**
@@ -968,7 +1040,7 @@ export type DeleteMemberRequest = Message<"granary.v1.DeleteMemberRequest"> & {
  * Use `create(DeleteMemberRequestSchema)` to create a new message.
  */
 export const DeleteMemberRequestSchema: GenMessage<DeleteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 27);
+  messageDesc(file_granary_v1_member, 28);
 
 /**
  * @generated from message granary.v1.SignInRequest
@@ -1005,7 +1077,7 @@ export type SignInRequest = Message<"granary.v1.SignInRequest"> & {
  * Use `create(SignInRequestSchema)` to create a new message.
  */
 export const SignInRequestSchema: GenMessage<SignInRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 28);
+  messageDesc(file_granary_v1_member, 29);
 
 /**
  * @generated from message granary.v1.SignInResponse
@@ -1022,7 +1094,7 @@ export type SignInResponse = Message<"granary.v1.SignInResponse"> & {
  * Use `create(SignInResponseSchema)` to create a new message.
  */
 export const SignInResponseSchema: GenMessage<SignInResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 29);
+  messageDesc(file_granary_v1_member, 30);
 
 /**
  * @generated from message granary.v1.GetInvitationRequest
@@ -1039,7 +1111,7 @@ export type GetInvitationRequest = Message<"granary.v1.GetInvitationRequest"> & 
  * Use `create(GetInvitationRequestSchema)` to create a new message.
  */
 export const GetInvitationRequestSchema: GenMessage<GetInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 30);
+  messageDesc(file_granary_v1_member, 31);
 
 /**
  * @generated from message granary.v1.GetInvitationResponse
@@ -1063,7 +1135,7 @@ export type GetInvitationResponse = Message<"granary.v1.GetInvitationResponse"> 
  * Use `create(GetInvitationResponseSchema)` to create a new message.
  */
 export const GetInvitationResponseSchema: GenMessage<GetInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 31);
+  messageDesc(file_granary_v1_member, 32);
 
 /**
  * @generated from message granary.v1.AcceptInvitationRequest
@@ -1101,7 +1173,7 @@ export type AcceptInvitationRequest = Message<"granary.v1.AcceptInvitationReques
  * Use `create(AcceptInvitationRequestSchema)` to create a new message.
  */
 export const AcceptInvitationRequestSchema: GenMessage<AcceptInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 32);
+  messageDesc(file_granary_v1_member, 33);
 
 /**
  * @generated from message granary.v1.AcceptInvitationResponse
@@ -1125,7 +1197,7 @@ export type AcceptInvitationResponse = Message<"granary.v1.AcceptInvitationRespo
  * Use `create(AcceptInvitationResponseSchema)` to create a new message.
  */
 export const AcceptInvitationResponseSchema: GenMessage<AcceptInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 33);
+  messageDesc(file_granary_v1_member, 34);
 
 /**
  * @generated from message granary.v1.ChangePasswordRequest
@@ -1170,7 +1242,7 @@ export type ChangePasswordRequest = Message<"granary.v1.ChangePasswordRequest"> 
  * Use `create(ChangePasswordRequestSchema)` to create a new message.
  */
 export const ChangePasswordRequestSchema: GenMessage<ChangePasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 34);
+  messageDesc(file_granary_v1_member, 35);
 
 /**
  * @generated from message granary.v1.ChangePasswordResponse
@@ -1187,7 +1259,7 @@ export type ChangePasswordResponse = Message<"granary.v1.ChangePasswordResponse"
  * Use `create(ChangePasswordResponseSchema)` to create a new message.
  */
 export const ChangePasswordResponseSchema: GenMessage<ChangePasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 35);
+  messageDesc(file_granary_v1_member, 36);
 
 /**
  * @generated from message granary.v1.PrepareSecondFactorRequest
@@ -1223,7 +1295,7 @@ export type PrepareSecondFactorRequest = Message<"granary.v1.PrepareSecondFactor
  * Use `create(PrepareSecondFactorRequestSchema)` to create a new message.
  */
 export const PrepareSecondFactorRequestSchema: GenMessage<PrepareSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 36);
+  messageDesc(file_granary_v1_member, 37);
 
 /**
  * @generated from message granary.v1.PrepareSecondFactorResponse
@@ -1264,7 +1336,7 @@ export type PrepareSecondFactorResponse = Message<"granary.v1.PrepareSecondFacto
  * Use `create(PrepareSecondFactorResponseSchema)` to create a new message.
  */
 export const PrepareSecondFactorResponseSchema: GenMessage<PrepareSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 37);
+  messageDesc(file_granary_v1_member, 38);
 
 /**
  * Confirms that an authenticator app has the key of a PrepareSecondFactorResponse.
@@ -1290,7 +1362,7 @@ export type NewSecondFactor = Message<"granary.v1.NewSecondFactor"> & {
  * Use `create(NewSecondFactorSchema)` to create a new message.
  */
 export const NewSecondFactorSchema: GenMessage<NewSecondFactor> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 38);
+  messageDesc(file_granary_v1_member, 39);
 
 /**
  * @generated from message granary.v1.ChangeSecondFactorRequest
@@ -1355,7 +1427,7 @@ export type ChangeSecondFactorRequest = Message<"granary.v1.ChangeSecondFactorRe
  * Use `create(ChangeSecondFactorRequestSchema)` to create a new message.
  */
 export const ChangeSecondFactorRequestSchema: GenMessage<ChangeSecondFactorRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 39);
+  messageDesc(file_granary_v1_member, 40);
 
 /**
  * @generated from message granary.v1.ChangeSecondFactorResponse
@@ -1379,7 +1451,7 @@ export type ChangeSecondFactorResponse = Message<"granary.v1.ChangeSecondFactorR
  * Use `create(ChangeSecondFactorResponseSchema)` to create a new message.
  */
 export const ChangeSecondFactorResponseSchema: GenMessage<ChangeSecondFactorResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 40);
+  messageDesc(file_granary_v1_member, 41);
 
 /**
  * @generated from message granary.v1.BeginSingleSignOnRequest
@@ -1398,7 +1470,7 @@ export type BeginSingleSignOnRequest = Message<"granary.v1.BeginSingleSignOnRequ
  * Use `create(BeginSingleSignOnRequestSchema)` to create a new message.
  */
 export const BeginSingleSignOnRequestSchema: GenMessage<BeginSingleSignOnRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 41);
+  messageDesc(file_granary_v1_member, 42);
 
 /**
  * @generated from message granary.v1.BeginSingleSignOnResponse
@@ -1424,7 +1496,7 @@ export type BeginSingleSignOnResponse = Message<"granary.v1.BeginSingleSignOnRes
  * Use `create(BeginSingleSignOnResponseSchema)` to create a new message.
  */
 export const BeginSingleSignOnResponseSchema: GenMessage<BeginSingleSignOnResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 42);
+  messageDesc(file_granary_v1_member, 43);
 
 /**
  * @generated from message granary.v1.FinishSingleSignOnRequest
@@ -1448,7 +1520,7 @@ export type FinishSingleSignOnRequest = Message<"granary.v1.FinishSingleSignOnRe
  * Use `create(FinishSingleSignOnRequestSchema)` to create a new message.
  */
 export const FinishSingleSignOnRequestSchema: GenMessage<FinishSingleSignOnRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 43);
+  messageDesc(file_granary_v1_member, 44);
 
 /**
  * @generated from message granary.v1.FinishSingleSignOnResponse
@@ -1465,7 +1537,7 @@ export type FinishSingleSignOnResponse = Message<"granary.v1.FinishSingleSignOnR
  * Use `create(FinishSingleSignOnResponseSchema)` to create a new message.
  */
 export const FinishSingleSignOnResponseSchema: GenMessage<FinishSingleSignOnResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 44);
+  messageDesc(file_granary_v1_member, 45);
 
 /**
  * @generated from message granary.v1.SignOutRequest
@@ -1484,7 +1556,7 @@ export type SignOutRequest = Message<"granary.v1.SignOutRequest"> & {
  * Use `create(SignOutRequestSchema)` to create a new message.
  */
 export const SignOutRequestSchema: GenMessage<SignOutRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 45);
+  messageDesc(file_granary_v1_member, 46);
 
 /**
  * A person's account at the source of a connector, which hides its email address.
@@ -1519,7 +1591,7 @@ export type SourceAccount = Message<"granary.v1.SourceAccount"> & {
  * Use `create(SourceAccountSchema)` to create a new message.
  */
 export const SourceAccountSchema: GenMessage<SourceAccount> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 46);
+  messageDesc(file_granary_v1_member, 47);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsRequest
@@ -1552,7 +1624,7 @@ export type ListSourceAccountsRequest = Message<"granary.v1.ListSourceAccountsRe
  * Use `create(ListSourceAccountsRequestSchema)` to create a new message.
  */
 export const ListSourceAccountsRequestSchema: GenMessage<ListSourceAccountsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 47);
+  messageDesc(file_granary_v1_member, 48);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsResponse
@@ -1576,7 +1648,7 @@ export type ListSourceAccountsResponse = Message<"granary.v1.ListSourceAccountsR
  * Use `create(ListSourceAccountsResponseSchema)` to create a new message.
  */
 export const ListSourceAccountsResponseSchema: GenMessage<ListSourceAccountsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 48);
+  messageDesc(file_granary_v1_member, 49);
 
 /**
  * @generated from message granary.v1.LinkSourceAccountRequest
@@ -1610,7 +1682,7 @@ export type LinkSourceAccountRequest = Message<"granary.v1.LinkSourceAccountRequ
  * Use `create(LinkSourceAccountRequestSchema)` to create a new message.
  */
 export const LinkSourceAccountRequestSchema: GenMessage<LinkSourceAccountRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 49);
+  messageDesc(file_granary_v1_member, 50);
 
 /**
  * Manages the members of the caller's tenant: people who sign in with their email address. A

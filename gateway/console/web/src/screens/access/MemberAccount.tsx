@@ -1,5 +1,6 @@
-import { Button, Group, Text, TextInput } from "@mantine/core";
-import { type Member, type MemberIdentity, MemberService } from "@v1/member_pb";
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { Button, Group, NativeSelect, Text, TextInput } from "@mantine/core";
+import { type EarlierHolder, type Member, type MemberIdentity, MemberService } from "@v1/member_pb";
 import type { ReactNode } from "react";
 import { CallDialog } from "../../ui/CallDialog";
 import { idOf } from "../../ui/format";
@@ -14,6 +15,8 @@ export function MemberAccount({ member }: { member: Member }): ReactNode {
     ...member.identities.map(describeIdentity),
     member.email.endsWith(".invalid") &&
       "The address is a placeholder: they had none, or theirs has passed to somebody else.",
+    member.earlierHolders.length > 0 &&
+      "The address had an earlier holder. The member does not get what was shared with it before.",
     member.provisioned && "The identity provider maintains them with SCIM.",
     member.subject !== member.email && `The audit log names them ${member.subject}.`,
     member.apiKeys.length > 0 && `They created these API keys: ${member.apiKeys.map(idOf).join(", ")}.`,
@@ -37,6 +40,11 @@ export function MemberAccount({ member }: { member: Member }): ReactNode {
         {isLinked(member) && (
           <Button size="xs" variant="default" onClick={() => open("relink", member.email)}>
             Relink
+          </Button>
+        )}
+        {member.earlierHolders.length > 0 && (
+          <Button size="xs" variant="default" onClick={() => open("move-grants", member.email)}>
+            Move earlier grants
           </Button>
         )}
       </Group>
@@ -82,6 +90,32 @@ export function Deactivate({ member: { name, email, deactivated } }: { member: M
       outdates={listMembers}
     />
   );
+}
+
+/** Gives a member what access rules granted to an earlier holder of their address. */
+export function MoveGrants({ member: { name, email, earlierHolders } }: { member: Member }): ReactNode {
+  return (
+    <CallDialog
+      title={`Move earlier grants to ${email}?`}
+      says="The member can then read every document that was shared with the address in that time, including private ones. Whoever has those grants now loses them."
+      action="Move grants"
+      danger
+      method={updateMember}
+      request={(form) => ({ name, grantsFrom: fieldValue(form, "from"), updateMask: { paths: ["grants_from"] } })}
+      outdates={listMembers}
+    >
+      <NativeSelect
+        name="from"
+        label="Grants of"
+        data={earlierHolders.map((holder) => ({ value: holder.principal, label: describeHolder(holder) }))}
+      />
+    </CallDialog>
+  );
+}
+
+function describeHolder({ endTime, member, vacant }: EarlierHolder): string {
+  const until = endTime && timestampDate(endTime).toLocaleDateString();
+  return `The ${vacant ? "vacancy" : "holder"} until ${until}, now with ${member || "nobody"}`;
 }
 
 /** Unlinks one member from their account, or all members if none is given. */

@@ -19,7 +19,7 @@ import { useUrlParams } from "../../ui/urlParams";
 import { useSignInMethods } from "../signin/methods";
 import { Grants, grantFromForm, RoleField, RoleScopeFields, rankOf } from "./grants";
 import { Invited, InviteList } from "./InviteList";
-import { Deactivate, isLinked, MemberAccount, Relink } from "./MemberAccount";
+import { Deactivate, isLinked, MemberAccount, MoveGrants, Relink } from "./MemberAccount";
 import { GroupsField, groupsFromForm, NewMemberFields, newMemberFromForm } from "./memberFields";
 import { bringIntoView } from "./OneTimeSecret";
 import { ResetSecondFactor, SecondFactorPolicy } from "./SecondFactors";
@@ -35,7 +35,12 @@ interface Issued {
 }
 
 const columns: Columns<Member> = {
-  Member: (member) => <b className="written">{member.email}</b>,
+  Member: ({ email, earlierHolders }) => (
+    <>
+      <b className="written">{email}</b>
+      {earlierHolders.length > 0 && <Subtext>had an earlier holder</Subtext>}
+    </>
+  ),
   Role: ({ grants }) => (grants.length > 0 ? <Grants grants={grants} /> : "none of their own"),
   Groups: ({ groups, provisionedGroups }) => (
     <span className="written">{[...groups, ...provisionedGroups].join(", ") || "none"}</span>
@@ -120,6 +125,7 @@ export function Members(): ReactNode {
       {dialog === "edit" && chosen && <EditMember member={chosen} />}
       {dialog === "account" && chosen && <MemberAccount member={chosen} />}
       {dialog === "deactivate" && chosen && <Deactivate member={chosen} />}
+      {dialog === "move-grants" && chosen && <MoveGrants member={chosen} />}
       {dialog === "relink" && chosen && <Relink member={chosen} />}
       {dialog === "reset" && chosen && <ResetPassword member={chosen} onIssued={setIssued} />}
       {dialog === "remove" && chosen && <RemoveMember member={chosen} onRemoved={() => setIssued({})} />}

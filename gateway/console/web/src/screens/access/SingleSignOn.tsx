@@ -9,7 +9,7 @@ import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
 import { Relink } from "./MemberAccount";
 import { ProviderForm } from "./SingleSignOnForm";
-import { SingleSignOnPolicy } from "./SingleSignOnPolicy";
+import { ScimPolicy, SingleSignOnPolicy } from "./SingleSignOnPolicy";
 
 const { getIdentityProvider, deleteIdentityProvider } = IdentityProviderService.method;
 
@@ -43,6 +43,7 @@ export function SingleSignOn(): ReactNode {
             </Alert>
             {stored && <Problems />}
             <SingleSignOnPolicy />
+            <ScimPolicy />
             {!state.forbidden && (
               <>
                 {stored?.clientId && <Copyable label="Sign-in link for your users" text={state.signInUrl} />}

@@ -56,3 +56,37 @@ export function SingleSignOnPolicy(): ReactNode {
     </Group>
   );
 }
+
+/** Shows whether a first sign-in adds a member, and lets an admin change that. */
+export function ScimPolicy(): ReactNode {
+  const policy = useCallQuery(getSignInPolicy, {}).data?.policy;
+  const { dialog, open } = useDialog();
+  if (!policy) {
+    return null;
+  }
+
+  const { requireScim, requireSecondFactor } = policy;
+  const action = requireScim ? "Admit newcomers" : "Require SCIM";
+  return (
+    <Group gap="xs">
+      <Text size="sm">{requireScim ? "Only SCIM and admins add members." : "A first sign-in can add a member."}</Text>
+      <Button size="xs" variant="default" onClick={() => open("require-scim")}>
+        {action}
+      </Button>
+      {dialog === "require-scim" && (
+        <CallDialog
+          title={`${action}?`}
+          says={
+            requireScim
+              ? "Anybody whom the provider signs in, and who gets a role, becomes a member."
+              : "People whom neither SCIM nor an admin has added cannot sign in. The present members stay."
+          }
+          action={action}
+          method={updateSignInPolicy}
+          request={() => ({ policy: { requireSecondFactor, requireScim: !requireScim } })}
+          outdates={getSignInPolicy}
+        />
+      )}
+    </Group>
+  );
+}

@@ -1,0 +1,206 @@
+package tenant
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
+)
+
+// Addresses is the part of a tenant that knows who has held an address, and so who has what was granted to it.
+//
+// Invariants:
+//
+//   - A period ends when a member gives up an address, and again when the next one gets it. What is granted in between
+//     may be meant for either, and goes to neither.
+//   - No period is forgotten, because a rule may name it.
+//   - In an allow list, a plain address means its first period. In a group, it means the present one.
+type Addresses struct {
+	owner *Tenant
+
+	periods map[string][]Period // by address; oldest first, and replaced on change
+	owned   map[string][]Period // by [Period.Owner]; replaced on change
+	count   int
+}
+
+// Addresses returns the history of the tenant's addresses.
+func (t *Tenant) Addresses() *Addresses { return &t.addresses }
+
+// Period is a time, now over, in which an address had one holder.
+type Period struct {
+	Address string    `json:"address"`
+	Since   time.Time `json:"since,omitzero"` // zero for the first
+	Until   time.Time `json:"until"`
+	Holder  string    `json:"holder,omitempty"` // the id of the member, if there was one
+
+	Owner string    `json:"owner,omitempty"` // the id of the member who has its grants
+	Moved time.Time `json:"moved,omitzero"`  // when Owner last changed
+}
+
+// Name returns the principal that names the period wherever it is stated.
+func (p Period) Name() string { return principal.Until(kb.UserPrefix+p.Address, p.Until) }
+
+// StoredName returns the principal that rules got during the period.
+func (p Period) StoredName() string { return principal.Since(kb.UserPrefix+p.Address, p.Since) }
+
+// PeriodSet ends a period of an address, or gives its grants to another member.
+type PeriodSet struct {
+	Period Period `json:"period"`
+}
+
+// Type implements Event.
+func (*PeriodSet) Type() string { return "tenant.address_period_set" }
+
+// MemberEmail implements MemberRevocation.
+func (e *PeriodSet) MemberEmail() string { return e.Period.Address }
+
+// PeriodsOf returns the periods of an address, oldest first. The caller must not change the result.
+func (a *Addresses) PeriodsOf(address string) []Period { return a.periods[address] }
+
+// Count returns the number of periods, which only rises.
+func (a *Addresses) Count() int { return a.count }
+
+// All returns all periods, ordered by address and time.
+func (a *Addresses) All() (all []Period) {
+	for _, address := range slices.Sorted(maps.Keys(a.periods)) {
+		all = append(all, a.periods[address]...)
+	}
+	return all
+}
+
+// Handovers returns what a knowledge base needs to qualify its rules.
+func (a *Addresses) Handovers() kb.Handovers {
+	if len(a.periods) == 0 {
+		return nil
+	}
+
+	out := make(kb.Handovers, len(a.periods))
+	for address := range a.periods {
+		out[kb.UserPrefix+address] = a.last(address).Until.UnixMilli()
+	}
+	return out
+}
+
+// last returns the latest period of an address, or the zero value.
+func (a *Addresses) last(address string) Period {
+	if all := a.periods[address]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return Period{}
+}
+
+func (a *Addresses) find(p Period) (at int, found bool) {
+	return slices.BinarySearchFunc(a.periods[p.Address], p, func(x, y Period) int { return x.Until.Compare(y.Until) })
+}
+
+// MoveGrants decides to give a member what was granted in one period, which from names, or in all periods of an
+// address.
+func (a *Addresses) MoveGrants(by Admin, from string, to Member, now time.Time) (events []kb.Event, err error) {
+	if err := by.check(); err != nil {
+		return nil, err
+	}
+
+	name := principal.Normalize(kb.UserPrefix + strings.TrimPrefix(from, kb.UserPrefix))
+	chosen := slices.DeleteFunc(slices.Clone(a.periodsNamedBy(name)), func(p Period) bool {
+		return principal.IsQualified(name) && name != p.Name() && name != p.StoredName()
+	})
+	if len(chosen) == 0 {
+		return nil, apierror.InvalidField("grants_from",
+			`must be an address that a member has given up, or an earlier holder that "granary member show" lists`)
+	}
+
+	for _, p := range chosen {
+		if p.Owner != to.ID {
+			p.Owner, p.Moved = to.ID, now
+			events = append(events, &PeriodSet{Period: p})
+		}
+	}
+	return events, nil
+}
+
+// periodsNamedBy returns all periods of the address in a principal.
+func (a *Addresses) periodsNamedBy(p string) []Period {
+	address, isUser := strings.CutPrefix(principal.Unqualified(p), kb.UserPrefix)
+	if !isUser || len(a.periods) == 0 {
+		return nil
+	}
+	return a.periods[principal.Fold(address)]
+}
+
+func (a *Addresses) apply(p Period) {
+	if at, found := a.find(p); !found && at == len(a.periods[p.Address]) {
+		a.qualifyMemberships(p)
+	}
+	a.store(p)
+}
+
+func (a *Addresses) store(p Period) {
+	if a.periods == nil {
+		a.periods, a.owned = make(map[string][]Period), make(map[string][]Period)
+	}
+
+	all := slices.Clone(a.periods[p.Address])
+	at, found := a.find(p)
+	if found {
+		old := all[at]
+		a.owned[old.Owner] = slices.DeleteFunc(
+			slices.Clone(a.owned[old.Owner]),
+			func(o Period) bool { return o == old },
+		)
+		all = slices.Delete(all, at, at+1)
+	} else {
+		a.count++
+	}
+
+	a.periods[p.Address] = slices.Insert(all, at, p)
+	if p.Owner != "" {
+		a.owned[p.Owner] = append(slices.Clip(a.owned[p.Owner]), p)
+	}
+}
+
+// repeat is [Members.RepeatMemberRevocation] for a period.
+func (a *Addresses) repeat(p Period) []kb.Event {
+	if at, found := a.find(p); found && !a.periods[p.Address][at].Moved.Before(p.Moved) {
+		return nil
+	}
+	return []kb.Event{&PeriodSet{Period: p}}
+}
+
+// IsSourceGroup reports whether a connector's source decides who is in a group.
+func IsSourceGroup(id string) bool {
+	return kb.IsConnectorGroup(id) && !strings.HasPrefix(id, AccountGroups) && !strings.HasPrefix(id, SCIMGroups)
+}
+
+// qualifyMemberships keeps the groups of sources with a period that ends. The other groups move or end with the member.
+func (a *Addresses) qualifyMemberships(p Period) {
+	groups := &a.owner.groups
+	for _, id := range a.owner.groupsWithPrefix(p.Address, "") {
+		if IsSourceGroup(id) {
+			groups.apply(id, without([]string{p.Name()}, groups.members[id]), []string{kb.UserPrefix + p.Address})
+		}
+	}
+}
+
+// keepHolders returns the sorted members that a source states for a group. An address that it has listed since before a
+// handover keeps its holder.
+func keepHolders(stated, members []string) []string {
+	var kept, replaced []string
+	for _, m := range members {
+		if !principal.IsQualified(m) {
+			continue
+		}
+		if _, isStated := slices.BinarySearch(stated, principal.Unqualified(m)); isStated {
+			kept, replaced = append(kept, m), append(replaced, principal.Unqualified(m))
+		}
+	}
+	if len(kept) == 0 {
+		return stated
+	}
+
+	slices.Sort(replaced)
+	return union(without(stated, without(replaced, members)), kept)
+}

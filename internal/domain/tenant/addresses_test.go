@@ -1,0 +1,93 @@
+package tenant
+
+import (
+	"slices"
+	"testing"
+
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// commit applies a decision as the grain does.
+func (tm *team) commit(events []kb.Event, err error) {
+	tm.Helper()
+	tm.apply(tm.tenant.WithHandovers(events, tm.now), err)
+}
+
+func (tm *team) expectMatch(address, entry string, isAllowed, isDenied bool) {
+	tm.Helper()
+	r, _ := tm.tenant.SSO().Expand([]string{"user:" + address}, nil, tm.now)
+	if slices.Contains(r.Principals, entry) != isAllowed || (len(r.DeniedBy([]string{entry})) > 0) != isDenied {
+		tm.Errorf("%s and %s: allowed as %v, denied as %v", address, entry, r.Principals, r.DeniedAs)
+	}
+}
+
+func TestASourcesGroupKeepsTheHolderThatItHasListedAllAlong_M9_M7(t *testing.T) {
+	const channel = "connector/wiki/slack/private"
+	tm := newProvisionedTeam(t)
+	list := func(members ...string) { tm.commit(tm.tenant.ChangeGroup(channel, members, nil, true)) }
+
+	tm.commit(tm.signOn("u1", adaEmail))
+	list("user:" + adaEmail)
+	tm.commit(tm.signOn("u1", kingEmail))
+	tm.commit(tm.signOn("u2", adaEmail))
+	list("user:" + adaEmail)
+	tm.expectMatch(kingEmail, "group:"+channel, true, true)
+	tm.expectMatch(adaEmail, "group:"+channel, false, true)
+
+	list()
+	list("user:" + adaEmail)
+	tm.expectMatch(kingEmail, "group:"+channel, false, false)
+	tm.expectMatch(adaEmail, "group:"+channel, true, true)
+}
+
+func TestARenameOfAnEarlierReleaseGivesNeitherHolderTheGrants_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	tm.apply(tm.signOn("u1", adaEmail))
+	tm.apply(tm.signOn("u1", kingEmail))
+	tm.commit(tm.signOn("u2", adaEmail))
+
+	tm.expectMatch(kingEmail, "user:"+adaEmail, false, true)
+	tm.expectMatch(adaEmail, "user:"+adaEmail, false, true)
+
+	name := tm.tenant.Addresses().PeriodsOf(adaEmail)[0].Name()
+	tm.expectMatch(name[len("user:"):], name, false, true)
+}
+
+func TestARestoredTenantKeepsItsLeaversPeriodsAndPolicy_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	tm.commit(tm.signOn("u1", adaEmail))
+	backup := tm.backup()
+
+	tm.commit(tm.member(adaEmail).SetDeactivated(true, tm.now), nil)
+	members, ada := tm.tenant.Members(), tm.member(adaEmail)
+	tm.commit(append(members.RemoveMember(ada), members.KeepOut(ada)...), nil)
+	tm.commit(tm.tenant.SCIM().SetRequired(true, tm.now), nil)
+
+	backup.tenant.KeepRevoked(tm.backup().tenant, func(string) bool { return true })
+	restored := newTeam(t)
+	restored.commit(restored.tenant.RestoreFrom(backup.tenant, nil, tm.now))
+
+	for account, want := range map[string]string{"u1": apierror.ReasonMemberDeactivated, "u2": apierror.ReasonSSORejected} {
+		if _, err := restored.signOn(account, adaEmail); !apierror.Is(err, want) {
+			t.Errorf("%s: %v, want %s", account, err, want)
+		}
+	}
+
+	restored.provision(SCIMResource{Name: adaEmail, Email: adaEmail})
+	restored.commit(restored.signOn("u2", adaEmail))
+	restored.expectMatch(adaEmail, "user:"+adaEmail, false, true)
+}
+
+func TestALaterProviderHasSubjectsOfItsOwn_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	sso := tm.tenant.SSO()
+	tm.commit(sso.DeleteIdentityProvider(tm.now), nil)
+	tm.commit(sso.SetIdentityProvider(IdentityProvider{Issuer: "next"}, tm.now), nil)
+
+	first := sso.DataSubject(Identity{Own: true, Issuer: "idp", Subject: "7"})
+	next := sso.DataSubject(Identity{Own: true, Issuer: "next", Subject: "7"})
+	if erased := sso.LaterSubjects("7"); first != "7" || next == "7" || !slices.Equal(erased, []string{next}) {
+		t.Errorf("the subjects are %s and %s, and an erasure adds %v", first, next, erased)
+	}
+}
