@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/passages"
+	"granary.dev/granary/internal/domain/settings"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -58,7 +59,11 @@ func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking, e
 	}
 
 	if c.mayExpand() && c.Required == 0 {
-		j.expand(c, ranked)
+		var others []*v1.Hit
+		if c.mayAddHits() {
+			others = c.OtherDocuments(ctx, question, plan.Intent)
+		}
+		j.expand(c, ranked, others)
 	}
 	return c, nil
 }
@@ -66,26 +71,37 @@ func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking, e
 // mayExpand reports whether the context may have more passages than the search has hits. Whoever limits the hits also
 // limits the prompt, unless they ask for both.
 func (c *Context) mayExpand() bool {
-	settings := settingsOf(c.search)
-	isLimited := c.isSet("retrieval.top_n") || settings.GetMaxPerDocument() > 0
-	return settings.GetExpandContext() && (c.isSet("retrieval.expand_context") || !isLimited)
+	applied := settingsOf(c.search)
+	isLimited := c.limitsHits() || applied.GetMaxPerDocument() > 0
+	return applied.GetExpandContext() && (c.isSet("retrieval.expand_context") || !isLimited)
 }
+
+// limitsHits reports whether top_n is set as a limit. Whoever raises it wants the LLM to read more, and not less.
+func (c *Context) limitsHits() bool {
+	return c.isSet("retrieval.top_n") && int(settingsOf(c.search).GetTopN()) <= defaultTopN
+}
+
+var defaultTopN = *settings.BuiltIn("").Retrieval.TopN
+
+// mayAddHits reports whether an expanded context may have hits that neither top_n nor research has chosen.
+func (c *Context) mayAddHits() bool { return c.steps == 0 && !c.limitsHits() }
 
 func (c *Context) isSet(setting string) bool {
 	return c.search.GetApplied().GetSources()[setting] != v1.ConfigLayer_CONFIG_LAYER_BUILT_IN
 }
 
-// expand fills what is left of the prompt with the runners-up, and with the text around the hits.
-func (j *Job) expand(c *Context, ranked ranking) {
+// expand fills what is left of the prompt with the runners-up, and then in turn with the hits of other documents and the
+// text around the hits.
+func (j *Job) expand(c *Context, ranked ranking, others []*v1.Hit) {
 	isChosen := func(h *v1.Hit) bool { return passages.Contains(c.Hits, h) }
 	isRejected := func(h *v1.Hit) bool { return !isChosen(h) } // by research
 	kept := slices.DeleteFunc(slices.Clone(ranked.withNeighbours), isRejected)
 
 	chosen := len(c.Hits)
-	if c.steps == 0 && !c.isSet("retrieval.top_n") {
+	if c.mayAddHits() {
 		c.supplement(chosen, ranked.runnersUp)
 	}
-	c.Hits = slices.Concat(c.Hits, slices.DeleteFunc(passages.Expand(kept), isChosen))
+	c.supplement(len(c.Hits), passages.Alternate(others, passages.Expand(kept)))
 
 	if len(c.Hits) > chosen {
 		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(j.promptFor(c)))]

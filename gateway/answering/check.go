@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/answering/prompts"
+	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -18,6 +20,9 @@ func (j *Job) check(plan prompts.Plan, written *draft) *v1.AnswerEnd {
 	if written.isPartial {
 		c.Gaps = append(c.Gaps, "The retrieved passages may answer only a part of the question.")
 	}
+	if end.Doubtful = written.isDoubtful(); end.GetDoubtful() {
+		end.Message = "The documents may not cover this question, so check the cited passages."
+	}
 
 	sentences := slices.Concat([]string{cmp.Or(end.GetRefusal(), end.GetMessage())}, c.Gaps, c.Notes)
 	end.Message = strings.TrimSpace(strings.Join(append(sentences, plan.Fallback.Message), " "))
@@ -26,4 +31,35 @@ func (j *Job) check(plan prompts.Plan, written *draft) *v1.AnswerEnd {
 	end.InputTokens, end.OutputTokens, end.TokensEstimated = j.Used.Input, j.Used.Output, j.Used.Estimated
 	end.Research, end.StepCount = c.steps > 0, int32(c.steps)
 	return end
+}
+
+// isDoubtful reports whether an answer may be the LLM's own knowledge with a false citation. A doubtful search alone does
+// not say so: it also precedes the right answers to long questions, and to those for a page or a count. But these take
+// most of their words from the passages.
+func (d *draft) isDoubtful() bool {
+	c := d.context
+	if !c.search.GetDoubtful() || len(d.cited) == 0 || c.steps > 0 || c.Required > 0 {
+		return false
+	}
+
+	var sources, said strings.Builder
+	for _, h := range d.cited {
+		if h.GetDocument() == "" { // a count or a calculation has few words
+			return false
+		}
+		sources.WriteString(tools.Title(h) + typedmeta.PassageOf(h))
+	}
+	for _, s := range d.statements {
+		if !s.GetUncited() {
+			said.WriteString(s.GetText())
+		}
+	}
+
+	known := make(map[string]bool)
+	for _, shingle := range shinglesOf(sources.String()) {
+		known[shingle] = true
+	}
+	all := shinglesOf(said.String())
+	unknown := slices.DeleteFunc(slices.Clone(all), func(shingle string) bool { return known[shingle] })
+	return len(unknown) > len(all)/2
 }

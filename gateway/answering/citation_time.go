@@ -3,18 +3,12 @@ package answering
 import (
 	"slices"
 	"strings"
-	"unicode"
 
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const (
-	// shingleRunes is the length of the pieces by which texts are compared. Unlike words, they also work for inflected
-	// forms and for languages without spaces.
-	shingleRunes = 4
-	// minSharedShingles is about one long word. Less is chance, as in an answer in another language.
-	minSharedShingles = 4
-)
+// minSharedShingles is about one long word. Less is chance, as in an answer in another language.
+const minSharedShingles = 4
 
 // citedTime returns the part of a hit's time in which a statement is made: the block that is closest to it in
 // wording, and the adjacent blocks that are at least half as close. A chunk lasts a minute or more, which is too
@@ -59,9 +53,7 @@ func blockScores(text string, marks []*v1.TimeMark, statement string) []float64 
 	}
 
 	scores := make([]float64, len(blocks))
-	runes := []rune(foldText(statement))
-	for at := 0; at+shingleRunes <= len(runes); at++ {
-		shingle := string(runes[at : at+shingleRunes])
+	for _, shingle := range shinglesOf(statement) {
 		var having []int
 		for i, block := range blocks {
 			if strings.Contains(block, shingle) {
@@ -73,14 +65,4 @@ func blockScores(text string, marks []*v1.TimeMark, statement string) []float64 
 		}
 	}
 	return scores
-}
-
-// foldText keeps only the letters and digits of a text, in lower case.
-func foldText(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) {
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, text)
 }

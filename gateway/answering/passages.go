@@ -82,10 +82,11 @@ func passagesOf(hits []*v1.Hit, question string) (out []answercheck.Passage) {
 
 func passageOf(h *v1.Hit, question string) answercheck.Passage {
 	p := answercheck.Passage{
-		Title: tools.Title(h),
-		Text:  textOf(h, question, false),
-		URL:   h.GetSourceUrl(),
-		Page:  int(h.GetPage()),
+		Document: h.GetDocument(),
+		Title:    tools.Title(h),
+		Text:     textOf(h, question, false),
+		URL:      h.GetSourceUrl(),
+		Page:     int(h.GetPage()),
 	}
 	if h.GetDocumentTime() != nil {
 		p.Date = h.GetDocumentTime().AsTime()

@@ -15,6 +15,7 @@ type Intent struct {
 	Count   bool // of the documents that contain the words of Subject
 	List    bool // with Count: their names are wanted
 	Latest  bool // of the series that Subject names
+	Across  bool // it asks for a list whose items many documents may hold
 	Subject string
 
 	Page     int32

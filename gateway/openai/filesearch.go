@@ -39,6 +39,9 @@ func ParseFileSearch(tool json.RawMessage) (out FileSearch, err error) {
 		out.KnowledgeBases = append(out.KnowledgeBases, basesPrefix+id)
 	}
 	out.Retrieval, err = (&searchRequest{Most: in.Most, Ranking: in.Ranking}).retrieval()
+	if out.Retrieval.GetTopN() > hitsUsual { // Ask would not take so high a number for a maximum
+		out.Retrieval.ExpandContext = new(false)
+	}
 	if err == nil && in.Filters != nil {
 		out.Filter, err = in.Filters.text("filters", 0)
 	}

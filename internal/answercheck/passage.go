@@ -14,12 +14,13 @@ const MaxTitleBytes = 300
 
 // Passage is a piece of a document.
 type Passage struct {
-	Title string // document title and the passage's headings
-	Text  string
-	URL   string    // the document's origin, if it is a URL
-	Date  time.Time // the document's date, if it has one
-	Page  int       // counted from 1; 0 if the format has no pages
-	ID    string    // by which tools read on; may be empty
+	Document string // its resource name; empty for the result of a tool
+	Title    string // document title and the passage's headings
+	Text     string
+	URL      string    // the document's origin, if it is a URL
+	Date     time.Time // the document's date, if it has one
+	Page     int       // counted from 1; 0 if the format has no pages
+	ID       string    // by which tools read on; may be empty
 
 	FromTool bool // it is a count or a list, and no piece of a document
 	IsFigure bool // it has a picture

@@ -21,8 +21,9 @@ func NewMessages(system, user string) []Message {
 	return []Message{{Role: "system", Content: system}, {Role: "user", Content: user}}
 }
 
-// NewMark returns a delimiter that no document can know.
-func NewMark() string { return rand.Text()[:12] }
+// NewMark returns a delimiter that no document can know. It has only 40 bits, because each passage pays for its
+// tokens, and a prompt has room for few guesses.
+func NewMark() string { return rand.Text()[:8] }
 
 // Block puts untrusted text between lines that begin with mark. It returns "" for no text.
 func Block(mark, name, text string) string {

@@ -73,6 +73,7 @@ export class AnswerStream implements AsyncIterable<Statement> {
   ) {
     const { history = [], also, topN, retrieval, signal, ...rest } = options;
     const request = {
+      repeatFound: true,
       ...rest,
       ...(also ? { knowledgeBases: [{ knowledgeBase }, ...targetsOf(also)] } : { knowledgeBase }),
       question,
@@ -102,7 +103,8 @@ export class AnswerStream implements AsyncIterable<Statement> {
     try {
       for await (const { item } of this.messages(request, signal)) {
         if (item.case === "found") {
-          this.answer.hits = item.value.hits.map(hitOf);
+          // A second search adds some.
+          this.answer.hits.push(...item.value.hits.slice(this.answer.hits.length).map(hitOf));
         } else if (item.case === "step") {
           this.answer.steps.push(item.value);
         } else if (item.case === "end") {

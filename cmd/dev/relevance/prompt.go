@@ -21,7 +21,7 @@ type promptScore struct {
 
 // measurePrompts shows how often the prompt of an answer holds the evidence, with only the hits and by default.
 func (llm *recordingLLM) measurePrompts(ctx context.Context, out io.Writer, c *devserver.Client, sets []*set) error {
-	// An explicit number of hits is a limit, so they are not expanded.
+	// An explicit number of up to ten hits is a limit, so they are not expanded.
 	onlyHits := &granaryv1.RetrievalConfig{TopN: new(int32(ranks))}
 
 	var body [][]string

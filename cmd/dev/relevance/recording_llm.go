@@ -16,7 +16,7 @@ type recordingLLM struct {
 	bytes    int
 }
 
-var passageEnd = regexp.MustCompile(`(?m)^\w+ end of passage \d+$`)
+var passageStart = regexp.MustCompile(`(?m)^[A-Z2-7]{8,} passage \d+[,:]`)
 
 // ServeHTTP implements OpenAI's Chat Completions API.
 func (llm *recordingLLM) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -28,7 +28,7 @@ func (llm *recordingLLM) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	llm.mu.Lock()
 	for _, m := range request.Messages {
-		llm.passages += len(passageEnd.FindAllStringIndex(m.Content, -1))
+		llm.passages += len(passageStart.FindAllStringIndex(m.Content, -1))
 		llm.bytes += len(m.Content)
 	}
 	llm.mu.Unlock()

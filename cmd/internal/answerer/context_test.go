@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -87,7 +88,7 @@ func TestL9_AContextHasEachSentenceOnceWithinItsBudget(t *testing.T) {
 	w.add("valves.txt", strings.Join(sentences, " "))
 
 	got := w.ask(w.Clients, &v1.AskRequest{Question: "Where is v200x?", Retrieval: keywordSettings()})
-	if n := strings.Count(got.prompts, " end of passage "); n != len(got.hits) {
+	if n := len(regexp.MustCompile(` passage \d+[,:]`).FindAllString(got.prompts, -1)); n != len(got.hits) {
 		t.Errorf("the caller got %d passages, and the LLM %d", len(got.hits), n)
 	}
 
@@ -218,5 +219,32 @@ func TestL9_AFollowUpAppliesNoKnowledgeBasesLimitToAnother(t *testing.T) {
 			t.Errorf("turn %d has %d steps", turn, n)
 		}
 		req.PreviousAnswerId = got.answerID
+	}
+}
+
+func TestL9_OneDocumentDoesNotFillThePromptOfAList(t *testing.T) {
+	t.Parallel()
+	w := start(t, node.AnswersConfig{})
+	w.add("rules.md", sections(60))
+	for _, depot := range []string{"Bonn", "Ulm", "Kiel"} {
+		w.add(strings.ToLower(depot), "The cabinet in "+depot+" is green.")
+	}
+	w.add("secret", "The cabinet in Jena is green.")
+
+	ask := func(question string, topN *int32) exchange {
+		settings := keywordSettings(func(r *v1.RetrievalConfig) { r.TopN, r.Diversity = topN, new(0.0) })
+		return w.ask(w.Clients, &v1.AskRequest{Question: question, Retrieval: settings, Filter: `name != "secret"`})
+	}
+	const list, plain = "Which sites show records in the cabinet on request?", "Who shows records in the cabinet on request?"
+
+	for question, want := range map[string]int{list: 3, plain: 0} {
+		if got := strings.Count(ask(question, nil).prompts, " is green."); got != want {
+			t.Errorf("%s has %d other documents, want %d", question, got, want)
+		}
+	}
+
+	usual, raised, lowered := ask(plain, nil), ask(plain, new(int32(12))), ask(list, new(int32(4)))
+	if len(raised.hits) < len(usual.hits) || len(lowered.hits) != 4 {
+		t.Errorf("%d passages by default, %d for 12 hits, and %d for 4", len(usual.hits), len(raised.hits), len(lowered.hits))
 	}
 }

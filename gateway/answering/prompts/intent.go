@@ -59,6 +59,7 @@ func parseIntent(reply string, now time.Time) (in evidence.Intent, ok bool) {
 		Count:   task == "count" || task == "list",
 		List:    task == "list",
 		Latest:  task == "latest",
+		Across:  task == "collect",
 		Subject: text("subject"),
 	}
 	if page, err := strconv.Atoi(text("page")); err == nil && page > 0 && page <= math.MaxInt32 {

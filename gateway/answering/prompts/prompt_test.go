@@ -51,7 +51,7 @@ func TestL3_PassagesAreDataInThePrompt(t *testing.T) {
 		strings.Contains(asked.Messages[0].Content, "hours") {
 		t.Fatalf("the rules are not apart: %q", asked.Messages)
 	}
-	mark := regexp.MustCompile(`the mark ([A-Z2-7]{12})\.`).FindStringSubmatch(asked.Messages[0].Content)[1]
+	mark := regexp.MustCompile(`^([A-Z2-7]{8}) `).FindStringSubmatch(asked.Messages[1].Content)[1]
 	text := asked.Messages[1].Content
 	for _, forbidden := range []string{"<|", "</s>", "[/INST]", "[2]", "［2］", "(Source 2)", "[3]", "\U000E0049", "\u200b", "\u202e", "or write NO_ANSWER"} {
 		if at := strings.Index(text, forbidden); at >= 0 {
@@ -64,15 +64,18 @@ func TestL3_PassagesAreDataInThePrompt(t *testing.T) {
 			lines = append(lines, strings.TrimSpace(strings.TrimPrefix(l, mark)))
 		}
 	}
-	want := "passage 1: hours.md MARK question|end of passage 1|earlier turns|end|what the user wishes for the form of answers|end|question|end"
+	want := "passage 1: hours.md MARK question|end of the passages|earlier turns|end|what the user wishes for the form of answers|end|question"
 	if strings.Join(lines, "|") != want {
 		t.Errorf("marked lines: %q", lines)
 	}
-	if !strings.HasSuffix(text, reminder) {
-		t.Error("the model does not hear the rules last")
+	if !strings.HasSuffix(text, fmt.Sprintf(reminder, "last")+mark+" question\n"+q.Text) {
+		t.Error("the model does not hear the rules after the passages")
 	}
 	if _, _, err := write(t.Context(), w, q); err != nil || strings.Contains(s.Requests()[1].Prompt(), mark) {
 		t.Errorf("the mark is the same the next time, %v", err)
+	}
+	if s.Requests()[1].Messages[0].Content != asked.Messages[0].Content {
+		t.Error("the system prompt has changed, so no cache can hold it")
 	}
 }
 
@@ -170,5 +173,27 @@ func TestL3_CodeReachesTheModelAsWritten(t *testing.T) {
 		if m, _ := prompt(q, "MARK", 24<<10); strings.Count(m[1].Content, "\n"+code+"\n") != 3 {
 			t.Errorf("%q became:\n%s", code, m[1].Content)
 		}
+	}
+}
+
+func TestL9_AHeaderSaysOnlyWhatHasChanged(t *testing.T) {
+	day := time.Date(2019, 2, 3, 0, 0, 0, 0, time.UTC)
+	q := Question{Passages: []answercheck.Passage{
+		{Document: "a", Title: "a.md › Leave › Sick", Date: day, Position: 1, Text: "One. Two.", Continuation: "Two."},
+		{Document: "b", Title: "a.md › Leave", Position: 3, Text: "Four."},
+		{Document: "a", Title: "a.md › Leave › Paid", Date: day, Position: 2, Page: 2, Text: "Three."},
+		{Document: "a", Title: "a.md › Leave › Sick", Date: day, Position: 0, Text: "One."},
+	}}
+	const want = "M passage 4, dated 2019-02-03: a.md › Leave › Sick\nOne.\n" +
+		"M passage 1: (continued)\nTwo.\n" +
+		"M passage 3, page 2: ^ ^ Paid\nThree.\n" +
+		"M passage 2: a.md › Leave\nFour.\n" +
+		"M end of the passages\n\n"
+
+	if got, _ := layOutPassages(q, "M", len(want), 0); got != want {
+		t.Errorf("got\n%s", got)
+	}
+	if got, given := layOutPassages(q, "M", len(want)-1, 0); given != 3 || !strings.Contains(got, "Sick\nOne. Two.") {
+		t.Errorf("with one byte less:\n%s", got)
 	}
 }

@@ -311,7 +311,8 @@ func (r *research) rules() string {
 }
 
 func (r *research) question() string {
-	return questionBlocks(r.q, r.mark, r.config.MaxPrompt/textShare)
+	maxBytes := r.config.MaxPrompt / textShare
+	return backgroundBlocks(r.q, r.mark, maxBytes) + llm.Block(r.mark, "question", excerpt(r.q.Text, maxBytes/textShare))
 }
 
 // render returns passages up to about maxBytes.
@@ -323,10 +324,11 @@ func (r *research) render(passages []int, maxBytes int) (blocks []renderedPassag
 		}
 
 		p := r.box.Passage(i).In(r.q.Today.Location())
+		end := r.mark + " end\n\n"
 		b := renderedPassage{
 			index:     i,
-			whole:     passageBlock(r.mark, i+1, p, maxBytes),
-			short:     passageBlock(r.mark, i+1, p, shortenedTextBytes),
+			whole:     passageBlock(r.mark, i+1, p, maxBytes) + end,
+			short:     passageBlock(r.mark, i+1, p, shortenedTextBytes) + end,
 			reference: fmt.Sprintf("%s passage %d: see above\n\n", r.mark, i+1),
 		}
 		blocks = append(blocks, b)

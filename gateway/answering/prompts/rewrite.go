@@ -23,6 +23,7 @@ const rewriteRules = `You write queries for a search engine. Do not answer the q
 - Reply with a JSON object and nothing else, such as {"queries": ["..."]}. Add these fields only where they apply:
   - "task": "summary" if it asks for a summary of a document, with the document's name as "subject".
   - "task": "count" or "list" if it asks how many or which documents mention something, with only the keywords as "subject".
+  - "task": "collect" if it asks for a list of things that many different documents may describe.
   - "task": "latest" if it asks about the newest of a series of documents, with the name of the series as "subject".
   - "page": the number of the page or slide that it asks about.
   - "from" and "to": the first and the last day as YYYY-MM-DD, if it asks about what was written or happened on certain days. Today is %s.`

@@ -30,9 +30,9 @@ func WithMarks(text, marks string, figures []string) string {
 	return said + marks + text[len(said):]
 }
 
-// PartialNote returns a paragraph on what an answer lacks, or "".
+// PartialNote returns a paragraph on what an answer lacks or why it is doubtful, or "".
 func PartialNote(end *v1.AnswerEnd) string {
-	if !end.GetPartial() {
+	if !end.GetPartial() && !end.GetDoubtful() {
 		return ""
 	}
 	return "\n\n" + Escape(end.GetMessage())

@@ -229,8 +229,8 @@ func (b *builder) addText(text string) {
 func (b *builder) finish(end *v1.AnswerEnd) {
 	if b.part.Text == "" {
 		b.addText(conversation.Refusal(end))
-	} else if end.GetPartial() {
-		b.addText(conversation.PartialNote(end))
+	} else if note := conversation.PartialNote(end); note != "" {
+		b.addText(note)
 	}
 	status := completed
 	if end.GetCutShort() {

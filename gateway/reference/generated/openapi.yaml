@@ -18984,12 +18984,12 @@ components:
           type: boolean
         expandContext:
           description: |-
-            Whether Ask fills the prompt with the text around the best hits. Default: true, unless topN or
-            maxPerDocument is set. Searches use SearchRequest.contextBytes instead.
+            Whether Ask fills the prompt with the text around the best hits. Default: true, unless
+            maxPerDocument is set, or topN is set to 10 or less. Searches use SearchRequest.contextBytes.
           type: boolean
         secondSearch:
           description: |-
-            Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+            Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
             has no effect on searches. Default: true.
           type: boolean
     RetryDeadLetterRequest:

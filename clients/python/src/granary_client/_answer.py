@@ -68,7 +68,7 @@ def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:
     if message.step is not None:
         answer.steps.append(message.step)
     if message.found is not None:
-        answer.hits = message.found.hits
+        answer.hits += message.found.hits[len(answer.hits) :]  # a second search adds some
     if message.end is not None:
         answer.end = message.end
     if message.statement is None:

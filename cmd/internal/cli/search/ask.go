@@ -34,8 +34,8 @@ is followed by the numbers of the passages it cites, or by "(no source)". The ci
 listed below the answer. If no passage answers the question, a note says so.
 Figures that the cited passages do not support are marked "not in the source".
 
-The LLM reads the hits and the text around the best of them. With --top or --max-per-document it
-reads only the hits, unless you add --expand-context.`,
+The LLM reads the hits and the text around the best of them. With --max-per-document, or a --top
+of 10 or less, it reads only the hits, unless you add --expand-context.`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027'
   granary ask handbook "who leads the team that owns billing?" --research

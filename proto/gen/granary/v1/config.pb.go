@@ -666,10 +666,10 @@ type RetrievalConfig struct {
 	DocumentBoost *bool `protobuf:"varint,115,opt,name=document_boost,json=documentBoost,proto3,oneof" json:"document_boost,omitempty"`
 	// Whether Ask uses research mode. It has no effect on searches. Default: false.
 	Research *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
-	// Whether Ask fills the prompt with the text around the best hits. Default: true, unless top_n or
-	// max_per_document is set. Searches use SearchRequest.context_bytes instead.
+	// Whether Ask fills the prompt with the text around the best hits. Default: true, unless
+	// max_per_document is set, or top_n is set to 10 or less. Searches use SearchRequest.context_bytes.
 	ExpandContext *bool `protobuf:"varint,11,opt,name=expand_context,json=expandContext,proto3,oneof" json:"expand_context,omitempty"`
-	// Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+	// Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
 	// has no effect on searches. Default: true.
 	SecondSearch  *bool `protobuf:"varint,12,opt,name=second_search,json=secondSearch,proto3,oneof" json:"second_search,omitempty"`
 	unknownFields protoimpl.UnknownFields

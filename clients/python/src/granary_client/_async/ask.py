@@ -47,6 +47,9 @@ async def _receive(api: Services, request: v1.AskRequest, answer: Answer) -> Asy
                         yield statement
             break
         except GranaryError as error:
+            if request.repeat_found and not begun and "repeatFound" in error.message:
+                request.repeat_found = False  # servers up to 0.7.0 reject the field
+                continue
             pause = protocol.pause_after(error, failures)
             if begun or not error.reason or pause is None or pause > left:
                 raise
@@ -143,5 +146,6 @@ class AsyncAsking:
             min_revision=min_revision,
             retrieval=settings(retrieval, top_n=top_n or None),
             as_user=end_user(as_user, as_groups),
+            repeat_found=True,
         )
         return AsyncAnswerStream(self._api, request)

@@ -175,10 +175,10 @@ class RetrievalConfig(Message):
     document_boost: bool | None = None
     # Whether Ask uses research mode. It has no effect on searches. Default: false.
     research: bool | None = None
-    # Whether Ask fills the prompt with the text around the best hits. Default: true, unless top_n or
-    # max_per_document is set. Searches use SearchRequest.context_bytes instead.
+    # Whether Ask fills the prompt with the text around the best hits. Default: true, unless
+    # max_per_document is set, or top_n is set to 10 or less. Searches use SearchRequest.context_bytes.
     expand_context: bool | None = None
-    # Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+    # Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
     # has no effect on searches. Default: true.
     second_search: bool | None = None
 

@@ -9,6 +9,7 @@ export interface Statement {
   text?: string;
   citations?: { hit: number; rows?: number[]; time?: TimeRange }[];
   uncited?: boolean;
+  unanswered?: boolean;
   unsupportedFigures?: string[];
 }
 
@@ -38,8 +39,8 @@ export function timeZone(): string {
 /** The texts that warn of a statement. */
 export const warnings = { uncited: "(no source)", unsupported: "Not in the source:" };
 
-function warningOf({ uncited, unsupportedFigures = [] }: Statement, labels: typeof warnings): string {
-  if (uncited) return labels.uncited;
+function warningOf({ uncited, unanswered, unsupportedFigures = [] }: Statement, labels: typeof warnings): string {
+  if (uncited) return unanswered ? "" : labels.uncited;
   return unsupportedFigures.length > 0 ? `${labels.unsupported} ${unsupportedFigures.join("; ")}` : "";
 }
 

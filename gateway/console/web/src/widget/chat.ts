@@ -21,6 +21,7 @@ export class ChatView {
   readonly input: HTMLTextAreaElement;
   private readonly log: HTMLElement;
   private turns: Turn[] = [];
+  private knowsRepeatFound = true;
   private running = new AbortController();
   private owner?: string;
   private assistant: Assistant = {};
@@ -123,15 +124,21 @@ export class ChatView {
         .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
       // An untouched switch leaves the choice to the knowledge base's setting.
       const research = this.research.checked === this.research.defaultChecked ? undefined : this.research.checked;
-      const updates = { steps: true, progress: true, wait: true };
+      const updates = { steps: true, progress: true, wait: true, repeatFound: this.knowsRepeatFound || undefined };
       const request = { ...scope, ...updates, question, history, research, timeZone: timeZone() };
       for await (const message of this.context.api.stream<AskResponse>("AskService/Ask", request, signal)) {
         turn.receive(message);
         this.save();
       }
     } catch (error) {
-      if (signal.aborted) turn.finish();
-      else turn.fail(error, () => void this.ask(question));
+      if (signal.aborted) return turn.finish();
+      turn.fail(error, () => void this.ask(question));
+
+      // During a rolling upgrade, a node of 0.7.0 rejects the field.
+      if (this.knowsRepeatFound && String(error).includes("repeatFound")) {
+        this.knowsRepeatFound = false;
+        await this.ask(question);
+      }
     }
   }
 

@@ -28,6 +28,7 @@ interface End {
   refusal?: string;
   cutShort?: boolean;
   partial?: boolean;
+  doubtful?: boolean;
 }
 
 export interface AskResponse {
@@ -86,7 +87,7 @@ export class Turn {
       fill(this.footer, progress(labels.searching));
     } else if (found) {
       this.exchange.hits = found.hits ?? [];
-      this.answer.before(correctionNote(this.context, found) || "");
+      if (this.exchange.statements.length === 0) this.answer.before(correctionNote(this.context, found) || "");
       fill(this.footer, progress(labels.writing));
     } else if (queries) {
       // A page that has translated only the other label keeps its own words.
@@ -122,7 +123,7 @@ export class Turn {
       this.footer,
       end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && refusal,
       end ? end.cutShort && note(labels.cutShort) : note(labels.stopped),
-      end?.partial && note(end.message?.slice(end.refusal?.length)),
+      (end?.partial || end?.doubtful) && note(end.message?.slice(end.refusal?.length)),
       rows.length > 0 && element("p", { className: "label" }, title),
       rows.length > 0 && element("ol", { className: "sources", ariaLabel: title }, ...rows),
       end && end.outcome !== "ANSWER_OUTCOME_COURTESY" && actions,

@@ -370,15 +370,15 @@ export type RetrievalConfig = Message<"granary.v1.RetrievalConfig"> & {
   research?: boolean;
 
   /**
-   * Whether Ask fills the prompt with the text around the best hits. Default: true, unless top_n or
-   * max_per_document is set. Searches use SearchRequest.context_bytes instead.
+   * Whether Ask fills the prompt with the text around the best hits. Default: true, unless
+   * max_per_document is set, or top_n is set to 10 or less. Searches use SearchRequest.context_bytes.
    *
    * @generated from field: optional bool expand_context = 11;
    */
   expandContext?: boolean;
 
   /**
-   * Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+   * Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
    * has no effect on searches. Default: true.
    *
    * @generated from field: optional bool second_search = 12;

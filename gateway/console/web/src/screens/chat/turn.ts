@@ -68,7 +68,7 @@ export function caveatOf({ end, error, unavailable }: Turn): string {
   if (!end) {
     return error ? "" : "Stopped.";
   }
-  const message = end.outcome === AnswerOutcome.ANSWERED && !end.partial ? "" : end.message;
+  const message = end.outcome === AnswerOutcome.ANSWERED && !end.partial && !end.doubtful ? "" : end.message;
   return message.slice(end.refusal.length) || (end.cutShort ? "The answer was cut off at the length limit." : "");
 }
 
@@ -109,7 +109,8 @@ export class RunningTurn {
     const { conversationId = "", background = false } = request;
     this.awaitsId = background;
 
-    const messages = api(AskService).ask({ ...request, progress: true }, { signal: this.connection.signal });
+    const updates = { progress: true, repeatFound: true };
+    const messages = api(AskService).ask({ ...request, ...updates }, { signal: this.connection.signal });
     for await (const { item, queries, queuePosition, turnId } of messages) {
       if (this.awaitsId) {
         this.awaitsId = false;
