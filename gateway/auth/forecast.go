@@ -21,17 +21,20 @@ import (
 func Forecast(identity *nodev1.Identity, stored, next *v1.IdentityProvider) *nodev1.Identity {
 	out := proto.CloneOf(identity)
 	out.Issuer = next.GetIssuer()
-	isSameIssuer := stored.GetIssuer() == next.GetIssuer()
 
-	if isSameIssuer {
+	switch {
+	case stored.GetIssuer() == next.GetIssuer():
 		dropDoubtfulClaims(out, stored, next)
-	} else if out.Roles = nil; slices.Contains(slices.Collect(maps.Values(next.GetRoles())), caller.RoleAdmin) {
+	case slices.Contains(slices.Collect(maps.Values(next.GetRoles())), caller.RoleAdmin):
 		out.Roles = []string{caller.RoleAdmin}
+	default:
+		out.Roles = nil
 	}
 
 	// Google's domain need not be that of the address, so the same list is taken to admit the same people.
+	hasSameRule := slices.Equal(stored.GetDomains(), next.GetDomains())
 	isAdmitted := len(next.GetDomains()) == 0 || hasDomain(next, domainOf(out.GetEmail())) ||
-		out.GetEmail() != "" && slices.Equal(stored.GetDomains(), next.GetDomains())
+		hasSameRule && out.GetEmail() != ""
 	if !isAdmitted {
 		return nil
 	}
@@ -43,7 +46,9 @@ func dropDoubtfulClaims(identity *nodev1.Identity, stored, next *v1.IdentityProv
 
 	losesTrust := stored.GetTrustEmail() && !next.GetTrustEmail() ||
 		stored.GetTrustUnverifiedEmail() && !next.GetTrustUnverifiedEmail()
-	if losesTrust || before.Email != after.Email || stored.GetPreset() != next.GetPreset() && stored.GetTrustEmail() {
+	changesClaim := before.Email != after.Email ||
+		presetOf(stored).fallbackEmailClaim != presetOf(next).fallbackEmailClaim
+	if losesTrust || changesClaim {
 		identity.Email = ""
 	}
 	if before.Groups != after.Groups {

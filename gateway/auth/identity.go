@@ -90,7 +90,10 @@ func (i *issuer) admitsDomain(claims map[string]any, verifiedEmail string) bool 
 func domainOf(address string) string { return address[strings.LastIndex(address, "@")+1:] }
 
 func hasDomain(provider *v1.IdentityProvider, domain string) bool {
-	return slices.ContainsFunc(provider.GetDomains(), func(d string) bool { return lowerEmail(d) == lowerEmail(domain) })
+	return slices.ContainsFunc(
+		provider.GetDomains(),
+		func(d string) bool { return lowerEmail(d) == lowerEmail(domain) },
+	)
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -33,7 +33,11 @@ var presets = map[string]preset{
 	"oidc": {scopes: []string{"email", "profile"}, optionalScopes: []string{"offline_access", groupsScope}},
 
 	// Only Okta's org authorization server has the scope groups. At a custom one, the admin adds a claim.
-	"okta": {name: "Okta", scopes: []string{"email", "profile", "offline_access"}, optionalScopes: []string{groupsScope}},
+	"okta": {
+		name:           "Okta",
+		scopes:         []string{"email", "profile", "offline_access"},
+		optionalScopes: []string{groupsScope},
+	},
 
 	"entra": {
 		name:               "Microsoft",

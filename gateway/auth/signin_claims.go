@@ -262,8 +262,11 @@ func describeGaps(i *issuer, c *nodev1.Confirmation) (warnings []string) {
 			"Some groups are missing, so every rule that denies a group applies to this person.",
 		)
 	case presetOf(i.provider).usesGraph && slices.ContainsFunc(c.GetIdentity().GetGroups(), isGroupName):
-		warnings = append(warnings, "The token has names of groups. For a person in more than 200 groups, Granary gets "+
-			"only object IDs, so a rule that denies a name misses them. Have the claim state group IDs, or deny both.")
+		warnings = append(
+			warnings,
+			"The token has names of groups. For a person in more than 200 groups, Granary gets "+
+				"only object IDs, so a rule that denies a name misses them. Have the claim state group IDs, or deny both.",
+		)
 	case len(c.GetIdentity().GetGroups()) == 0:
 		warnings = append(warnings, fmt.Sprintf(
 			"The claim %q has no groups, so only the groups in Granary's directory apply to this person.",

@@ -163,7 +163,11 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
   GRANARY_TOKEN=$(granary key create reader --role viewer) granary whoami`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor, admin, or scim for provisioning only")
+	role := cmd.Flags().String(
+		"role",
+		"viewer",
+		"role of the key: viewer, editor, admin, or scim for provisioning only",
+	)
 	scopes := addScopeFlags(cmd).withAllDocuments(cmd)
 	expires := cmd.Flags().String("expires", "",
 		"expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")

@@ -21,8 +21,11 @@ The member's feedback stays, unless you run "granary user erase" instead.`,
 		Example: "  granary member remove ada@example.com --revoke-keys",
 		Args:    cmdutil.ExactArgs("ADDRESS"),
 	}
-	revoke := cmd.Flags().Bool("revoke-keys", false,
-		"also revoke the API keys that the member created; --revoke-keys=false keeps them without asking")
+	revoke := cmd.Flags().Bool(
+		"revoke-keys",
+		false,
+		"also revoke the API keys that the member created, except for SCIM; --revoke-keys=false keeps them without asking",
+	)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		isInteractive := a.CanAsk()

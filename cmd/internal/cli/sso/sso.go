@@ -79,7 +79,11 @@ func newGetCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary sso get",
 		Args:    cobra.NoArgs,
 	}
-	check := cmd.Flags().Bool("check", false, "also contact the provider, and fail for a problem such as an expired secret")
+	check := cmd.Flags().Bool(
+		"check",
+		false,
+		"also contact the provider, and fail for a problem such as an expired secret",
+	)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		req := &granaryv1.GetIdentityProviderRequest{Check: *check}
