@@ -17103,7 +17103,7 @@ components:
           examples:
             - "2027-01-01T09:00:00Z"
         apiKeys:
-          description: The names of the API keys that the member created, directly or with another of these keys.
+          description: The names of the API keys that the member created, directly or with another of these keys, except for SCIM.
           type: array
           items:
             type: string

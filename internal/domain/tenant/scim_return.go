@@ -77,7 +77,7 @@ func (s *SCIM) mayTakeUser(m Member) bool {
 func (s *SCIM) findDouble(i Identity) (m, double Member, found bool) {
 	members := &s.owner.members
 	m, isLinked := members.Find(members.index[i.key()])
-	if !isLinked || !i.Own || !s.mayTakeUser(m) {
+	if !isLinked || !i.Own || !s.mayTakeUser(m) || s.needsAdminToReturn(m) {
 		return m, double, false
 	}
 

@@ -116,6 +116,13 @@ func (s *SCIM) privilegeOfLogin(r SCIMResource) string {
 	return m.Email
 }
 
+// needsAdminToReturn reports whether a sign-in must not reactivate a privileged member, because the user that would bring
+// them back may come from a key with [RoleSCIM].
+func (s *SCIM) needsAdminToReturn(m Member) bool {
+	isForSCIM := func(k APIKey) bool { return HasSCIMRole(k.Grants) }
+	return m.Deactivated && s.isPrivileged(m) && slices.ContainsFunc(s.owner.keys, isForSCIM)
+}
+
 // isOpenToTakeover reports whether a privileged member would go to the first account that states their address.
 func (s *SCIM) isOpenToTakeover(m Member) bool {
 	account, _ := m.ownIdentity()
@@ -123,7 +130,11 @@ func (s *SCIM) isOpenToTakeover(m Member) bool {
 }
 
 func (s *SCIM) isPrivileged(m Member) bool {
-	return slices.ContainsFunc(append([]string{m.Email}, m.TokenSubjects...), func(name string) bool {
+	names := []string{m.Email}
+	for _, i := range m.Identities {
+		names = append(names, i.Subject)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
 		return name != "" && len(s.privilegesOf(kb.UserPrefix+name)) > 0
 	})
 }

@@ -81,3 +81,23 @@ func TestTheSCIMRolePassesOnNoPrivilege_M9(t *testing.T) {
 		}
 	}
 }
+
+func TestASCIMKeyDoesNotBringBackADeletedAdmin_M9(t *testing.T) {
+	tm, root := newProvisionedTeam(t), adminNamed("root").Grants
+	tm.apply(tm.tenant.CreateKey(root, APIKey{ID: "k", Grants: []Grant{{Role: RoleSCIM}}}, tm.now))
+	tm.apply(tm.tenant.Bind(root, Binding{Subject: adaEmail, Grant: Grant{Role: RoleAdmin}}))
+	user := tm.provision(SCIMResource{Name: adaEmail, Email: adaEmail})
+	tm.apply(tm.signOn("u1", adaEmail))
+	tm.apply(tm.tenant.SCIM().Delete(false, user.ID, tm.now))
+
+	tm.provision(SCIMResource{Name: kingEmail, Email: kingEmail})
+	if _, err := tm.signOn("u1", kingEmail); err == nil {
+		t.Error("she is back without an admin")
+	}
+
+	tm.apply(tm.member(adaEmail).SetDeactivated(false, tm.now), nil)
+	tm.apply(tm.signOn("u1", kingEmail))
+	if m := tm.member(kingEmail); m.Subject() != adaEmail {
+		t.Errorf("after her reactivation: %+v", m)
+	}
+}

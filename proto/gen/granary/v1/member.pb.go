@@ -46,7 +46,7 @@ type Member struct {
 	InvitationExpireTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=invitation_expire_time,json=invitationExpireTime,proto3" json:"invitation_expire_time,omitempty"`
 	// When the member last started a session.
 	LastSignInTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=last_sign_in_time,json=lastSignInTime,proto3" json:"last_sign_in_time,omitempty"`
-	// The names of the API keys that the member created, directly or with another of these keys.
+	// The names of the API keys that the member created, directly or with another of these keys, except for SCIM.
 	ApiKeys []string `protobuf:"bytes,20,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
 	// The member has set up an authenticator app.
 	HasSecondFactor bool `protobuf:"varint,1140,opt,name=has_second_factor,json=hasSecondFactor,proto3" json:"has_second_factor,omitempty"`

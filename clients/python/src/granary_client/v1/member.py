@@ -30,7 +30,7 @@ class Member(Message):
     invitation_expire_time: datetime.datetime | None = None
     # When the member last started a session.
     last_sign_in_time: datetime.datetime | None = None
-    # The names of the API keys that the member created, directly or with another of these keys.
+    # The names of the API keys that the member created, directly or with another of these keys, except for SCIM.
     api_keys: list[str] = []
     # The member has set up an authenticator app.
     has_second_factor: bool = False

@@ -84,7 +84,7 @@ export type Member = Message<"granary.v1.Member"> & {
   lastSignInTime?: Timestamp;
 
   /**
-   * The names of the API keys that the member created, directly or with another of these keys.
+   * The names of the API keys that the member created, directly or with another of these keys, except for SCIM.
    *
    * @generated from field: repeated string api_keys = 20;
    */
