@@ -122,10 +122,10 @@ func (s *spaceSearch) searchSubset(ctx context.Context, part subset, score []sto
 	return nil
 }
 
-// send runs queries in as few requests as [maxRequestBytes] allows.
+// send runs queries in as few requests as [maxRequestBytes] and strict mode allow.
 func (s *spaceSearch) send(ctx context.Context, queries []*qd.QueryPoints) (results []*qd.BatchResult, err error) {
 	for len(queries) > 0 {
-		n := queriesInRequest(queries)
+		n := queriesInRequest(queries[:min(len(queries), s.settings.maxBatchQueries)])
 		request := &qd.QueryBatchPoints{CollectionName: s.collection, QueryPoints: queries[:n]}
 		queries = queries[n:]
 

@@ -34,6 +34,7 @@ type settings struct {
 	maxConditionIDs int     // condition_max_size
 	maxConditions   int     // filter_max_conditions
 	maxBreadth      int     // search_max_hnsw_ef
+	maxBatchQueries int     // search_max_batchsize
 	maxUpsertPoints int     // upsert_max_batchsize
 	maxOversampling float64 // search_max_oversampling
 }
@@ -50,6 +51,7 @@ func newSettings(strict *qd.StrictModeConfig) settings {
 		maxConditionIDs: limitOrUnlimited(strict.GetConditionMaxSize()),
 		maxConditions:   limitOrUnlimited(strict.GetFilterMaxConditions()),
 		maxBreadth:      limitOrUnlimited(uint64(strict.GetSearchMaxHnswEf())),
+		maxBatchQueries: limitOrUnlimited(strict.GetSearchMaxBatchsize()),
 		maxUpsertPoints: limitOrUnlimited(strict.GetUpsertMaxBatchsize()),
 		maxOversampling: unlimited,
 	}

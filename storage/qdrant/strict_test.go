@@ -26,6 +26,7 @@ func TestEveryOperationStaysWithinTheLimitsOfStrictMode_A9(t *testing.T) {
 		ConditionMaxSize:      qd.PtrOf(uint64(2)),
 		FilterMaxConditions:   qd.PtrOf(uint64(5)),
 		SearchMaxHnswEf:       qd.PtrOf(uint32(128)),
+		SearchMaxBatchsize:    qd.PtrOf(uint64(1)),
 		UpsertMaxBatchsize:    qd.PtrOf(uint64(3)),
 		SearchAllowExact:      qd.PtrOf(false),
 		SearchMaxOversampling: qd.PtrOf(float32(1.5)),

@@ -44,7 +44,8 @@ func (m strictMode) allows(request any) bool {
 	case *qd.ScrollPoints:
 		return isWithin(r.GetLimit(), m.MaxQueryLimit) && m.allowsFilter(r.GetFilter())
 	case *qd.QueryBatchPoints:
-		return !slices.ContainsFunc(r.GetQueryPoints(), func(q *qd.QueryPoints) bool { return !m.allowsQuery(q) })
+		return isWithin(uint64(len(r.GetQueryPoints())), m.SearchMaxBatchsize) &&
+			!slices.ContainsFunc(r.GetQueryPoints(), func(q *qd.QueryPoints) bool { return !m.allowsQuery(q) })
 	}
 	return true
 }
