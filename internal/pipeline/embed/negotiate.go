@@ -103,7 +103,7 @@ func (r *Remote) negotiateVariant(ctx context.Context, f requestVariant, err err
 		default:
 			return false
 		}
-		err = r.sendProbe(ctx, f)
+		f, err = r.probeDimensionNames(ctx, f)
 	}
 	if wasNative && !f.native {
 		// The failure may have passed: Ollama also answers 404 until the model is pulled.
@@ -114,6 +114,23 @@ func (r *Remote) negotiateVariant(ctx context.Context, f requestVariant, err err
 	}
 	r.setVariant(f)
 	return true
+}
+
+// probeDimensionNames sends a probe. If the service rejects or ignores the parameter dimensions, and takes
+// output_dimension instead, it returns that variant.
+func (r *Remote) probeDimensionNames(ctx context.Context, f requestVariant) (requestVariant, error) {
+	err := r.sendProbe(ctx, f)
+	hasFailedToShorten := f.shorten && (service.IsRejection(err) || pipeline.ReasonOf(err) == ReasonWrongDims)
+	if !hasFailedToShorten || r.config.Service != OpenAI {
+		return f, err
+	}
+
+	other := f
+	other.outputDimension = !f.outputDimension
+	if r.sendProbe(ctx, other) != nil {
+		return f, err
+	}
+	return other, nil
 }
 
 func (r *Remote) setVariant(f requestVariant) {

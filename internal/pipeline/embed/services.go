@@ -148,6 +148,8 @@ type requestVariant struct {
 	native   bool // use the API in nativePaths
 	encoding vectorEncoding
 	shorten  bool // request the dimension explicitly, because the default is larger
+	// outputDimension names it as Mistral does, whose API is otherwise OpenAI's.
+	outputDimension bool
 }
 
 // vectorEncoding is the encoding_format of a request. A response may have either encoding, whichever was requested.
@@ -193,6 +195,8 @@ func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, 
 		r.InputType, r.OutputDimension, r.Types, r.Truncate = name, length, []string{"float"}, "NONE"
 	case c.Service == Jina:
 		r.Task, r.Dimensions = name, length
+	case f.outputDimension:
+		r.OutputDimension = length
 	default:
 		r.Dimensions = length
 	}

@@ -431,3 +431,18 @@ func TestASplitTextLosesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestMistralShortensVectorsWithItsOwnParameter_E2(t *testing.T) {
+	f := &fake{t: t, refuse: func(r embeddingRequest) (int, string) {
+		switch {
+		case r.Dimensions != 0:
+			return 422, `{"detail":[{"type":"extra_forbidden"}]}`
+		case r.OutputDimension == 0:
+			return 200, `{"data":[{"index":0,"embedding":[1,2,3,4,5,6]}]}`
+		}
+		return 0, ""
+	}}
+	if v, err := f.start(RemoteConfig{}).Query(t.Context(), Input{Text: "oil?"}); err != nil || len(v) != 1 {
+		t.Errorf("query: %v", err)
+	}
+}
