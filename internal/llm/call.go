@@ -53,6 +53,9 @@ func (r Request) EstimateTokens() int {
 		for _, item := range m.items {
 			size += len(item.raw)
 		}
+		for _, block := range m.blocks {
+			size += max(len(block.Thinking), len(block.Signature), len(block.Data))
+		}
 	}
 	images, _ := r.imageSizes()
 	return estimateTokens(size) + images

@@ -189,7 +189,9 @@ func decodeChat(s *stream, event []byte) error {
 	}
 	if len(c.Error) > 0 && string(c.Error) != "null" {
 		var e streamError
-		_ = json.Unmarshal(c.Error, &e) // some servers send only a text
+		if json.Unmarshal(c.Error, &e) != nil {
+			_ = json.Unmarshal(c.Error, &e.Message) // some servers send only a text
+		}
 		return s.failure(e)
 	}
 

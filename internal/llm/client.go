@@ -18,8 +18,8 @@ type Client struct {
 	breaker     *breaker.Breaker
 	retryDelays backoff.Exponential
 
-	chat, responses *api
-	ollama          *ollama
+	chat, responses, messages *api
+	ollama                    *ollama
 	// Whether the model needs the Responses API for requests with tools, and for those without.
 	toolsNeedResponses, textNeedsResponses atomic.Bool
 
@@ -53,6 +53,7 @@ func New(config Config) (*Client, error) {
 		retryDelays: backoff.Exponential{Initial: config.FirstRetryDelay, Max: maxRetryDelay},
 		chat:        newChatAPI(client),
 		responses:   newResponsesAPI(client),
+		messages:    newMessagesAPI(client),
 		ollama:      newOllama(client),
 	}
 	c.needsRoom.Store(config.mayThink())

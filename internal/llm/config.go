@@ -20,16 +20,18 @@ type Provider string
 
 // The providers.
 const (
-	OpenAI Provider = "openai" // and any compatible service
-	Ollama Provider = "ollama"
+	OpenAI    Provider = "openai"    // and any compatible service
+	Anthropic Provider = "anthropic" // the Messages API, which Amazon Bedrock serves too
+	Ollama    Provider = "ollama"
 )
 
 // Providers lists the providers by their configuration names.
-func Providers() []Provider { return []Provider{OpenAI, Ollama} }
+func Providers() []Provider { return []Provider{OpenAI, Anthropic, Ollama} }
 
 var defaultURLs = map[Provider]string{
-	OpenAI: "https://api.openai.com/v1",
-	Ollama: "http://localhost:11434/v1",
+	OpenAI:    "https://api.openai.com/v1",
+	Anthropic: "https://api.anthropic.com/v1",
+	Ollama:    "http://localhost:11434/v1",
 }
 
 // Defaults of [Config].
@@ -109,7 +111,7 @@ type Config struct {
 // complete validates c, applies defaults, and removes a trailing slash or endpoint from its URL.
 func (c Config) complete() (Config, error) {
 	if !slices.Contains(Providers(), c.Provider) {
-		return c, fmt.Errorf("unknown provider %q; use %s or %s", c.Provider, OpenAI, Ollama)
+		return c, fmt.Errorf("unknown provider %q; use %s, %s or %s", c.Provider, OpenAI, Anthropic, Ollama)
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	c.ResearchSteps = cmp.Or(c.ResearchSteps, DefaultResearchSteps)
@@ -151,9 +153,12 @@ func (c Config) complete() (Config, error) {
 	}
 
 	c.BaseURL = strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
+	if c.Provider == Anthropic {
+		c.BaseURL = messagesBaseURL(c.BaseURL)
+	}
 
 	// Ollama is often set up as an OpenAI-compatible service, where it would cut a full prompt without notice.
-	if u.Port() == ollamaPort && strings.Trim(u.Path, "/") == "v1" {
+	if c.Provider == OpenAI && u.Port() == ollamaPort && strings.Trim(u.Path, "/") == "v1" {
 		c.Provider = Ollama
 	}
 

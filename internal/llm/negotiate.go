@@ -32,14 +32,28 @@ type variant struct {
 	streamUsage         bool
 	maxCompletionTokens bool // in place of max_tokens
 	lowTemperature      bool // unless one is configured
+	anthropicVersion    string
+}
+
+// clientFor returns the client that sends the headers of a variant.
+func (a *api) clientFor(v variant) *service.Client {
+	client := *a.client
+	if v.anthropicVersion != "" {
+		client.Header = map[string]string{"Anthropic-Version": v.anthropicVersion}
+	}
+	return &client
 }
 
 // negotiateAndSend sends a request to the API that the service needs.
 func (c *Client) negotiateAndSend(ctx context.Context, req Request, r *reader) (outcome, error) {
-	if c.Config.Provider == Ollama {
+	switch c.Config.Provider {
+	case Ollama:
 		return c.sendToOllama(ctx, req, r)
+	case Anthropic:
+		return c.negotiateVariant(ctx, c.messages, req, r)
+	default:
+		return c.sendToOpenAI(ctx, req, r)
 	}
-	return c.sendToOpenAI(ctx, req, r)
 }
 
 // sendToOpenAI sends a request to the Chat Completions API, or to the Responses API if the model takes it
@@ -102,7 +116,7 @@ func (c *Client) negotiateVariant(ctx context.Context, to *api, req Request, r *
 		}
 
 		began := time.Now()
-		got, err := c.send(ctx, to, body, r)
+		got, err := c.send(ctx, to, to.variants[index], body, r)
 		got.maxTokens = req.maxTokens
 		if got.accepted {
 			c.noteThinking(got, r.text.String())
@@ -134,13 +148,8 @@ func (c *Client) negotiateVariant(ctx context.Context, to *api, req Request, r *
 
 		isLast := tried == len(to.variants)-1
 		if isLast || settled && !strings.Contains(status.Detail, "unsupported_") {
-			return outcome{}, c.service.Error(
-				"REJECTED",
-				status,
-				"rejected the request with %v. If the prompt exceeds the model's context window, lower %s.max_prompt_bytes.",
-				status,
-				c.service.Settings,
-			)
+			return outcome{}, c.service.Error("REJECTED", status,
+				"rejected the request with %v. %s", status, c.service.WhereToLook())
 		}
 		rejection = status
 	}

@@ -19,8 +19,9 @@ type Reasoning struct {
 	// ReasoningDetails are OpenRouter's blocks, with the signatures of the model's vendor.
 	ReasoningDetails []ReasoningDetail `json:"reasoning_details,omitempty"`
 
-	items       []outputItem // all that the Responses API sent
-	replayBytes int          // of the details and the items
+	items       []outputItem   // all that the Responses API sent
+	blocks      []contentBlock // all that the Messages API sent
+	replayBytes int            // of the details, the items and the blocks
 }
 
 // ReasoningDetail is a map, so that unknown fields go back too.
@@ -101,10 +102,15 @@ func (r *Reasoning) addItem(item outputItem) bool {
 
 // textBytes returns the length of the readable reasoning. Some services send it in both fields.
 func (r *Reasoning) textBytes() int {
-	if r.ReasoningContent == nil {
-		return len(r.ReasoningText)
+	size := len(r.ReasoningText)
+	for _, b := range r.blocks {
+		size += len(b.Thinking)
 	}
-	return max(len(r.ReasoningText), len(*r.ReasoningContent))
+
+	if r.ReasoningContent == nil {
+		return size
+	}
+	return max(size, len(*r.ReasoningContent))
 }
 
 // DropOptional prepares for a shortened transcript. Claude's signatures cover all earlier messages, so they
@@ -114,4 +120,5 @@ func (r *Reasoning) DropOptional() {
 		return strings.HasPrefix(d.field("format"), "anthropic")
 	})
 	r.ReasoningText = ""
+	r.blocks = nil
 }

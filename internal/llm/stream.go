@@ -58,7 +58,7 @@ var (
 )
 
 // send sends one request and reads the answer.
-func (c *Client) send(parent context.Context, to *api, body []byte, r *reader) (outcome, error) {
+func (c *Client) send(parent context.Context, to *api, v variant, body []byte, r *reader) (outcome, error) {
 	ctx, cancel := context.WithTimeoutCause(parent, c.Config.Timeout, errTotalTimeout)
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
@@ -66,7 +66,7 @@ func (c *Client) send(parent context.Context, to *api, body []byte, r *reader) (
 	watchdog := time.AfterFunc(c.Config.IdleTimeout, func() { stop(ErrIdleTimeout) })
 	defer watchdog.Stop()
 
-	resp, err := to.client.Send(parent, ctx, body)
+	resp, err := to.clientFor(v).Send(parent, ctx, body)
 	if err != nil {
 		// A service works on a request that is abandoned.
 		return outcome{accepted: ctx.Err() != nil}, c.adviseOnTimeout(err)
@@ -186,12 +186,12 @@ func (s *stream) isEmpty() bool {
 // checkFinish returns an error if the finish reason says that the answer was broken off.
 func (s *stream) checkFinish() error {
 	switch finish, _, _ := strings.Cut(strings.ToLower(s.finish), ":"); finish { // Gemini appends its own reason after a colon
-	case "length", "model_length", "max_tokens":
+	case "length", "model_length", "max_tokens", "model_context_window_exceeded":
 		s.truncated = true
 	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened",
 		"prohibited_content", "blocklist", "spii":
 		return filteredError(s.client, errNoOutage)
-	case "malformed_function_call":
+	case "malformed_function_call", "schema_enforcement_failed":
 		return s.client.Error("EMPTY_REPLY", errEmptyReply, "made a malformed tool call.")
 	case "error", "abort", "aborted", "cancelled", "network_error", "insufficient_system_resource":
 		return s.client.Error("UNAVAILABLE", errFailed, "broke off its answer with the finish reason %q.", finish)

@@ -25,6 +25,11 @@ var (
 
 // failure returns the error that the same failure would have been with a status of its own.
 func (s *stream) failure(e streamError) error {
+	message, _ := e.Message.(string)
+	return s.client.WithMessage(s.classify(e), message)
+}
+
+func (s *stream) classify(e streamError) error {
 	codes := fmt.Sprint(e.Type, " ", e.Code)
 	switch {
 	case e.Code == "context_length_exceeded" && s.reader.read == 0:
@@ -36,7 +41,7 @@ func (s *stream) failure(e streamError) error {
 		}
 		return s.client.Error("REJECTED", overflow, "has too small a context window.")
 
-	case strings.Contains(codes, "insufficient_quota"):
+	case strings.Contains(codes, "insufficient_quota"), e.Type == "billing_error":
 		s.accepted = s.reader.read > 0
 		status := &service.StatusError{Code: http.StatusTooManyRequests, NoCredit: true}
 		return s.client.Error("RATE_LIMITED", status,

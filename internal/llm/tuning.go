@@ -103,6 +103,9 @@ func (c *Client) reduceTuning(req Request, status *service.StatusError) tuning {
 // needsCacheControl reports whether the service's default for caching does not suit a request. A write to the cache
 // costs a quarter more than plain input.
 func (c *Client) needsCacheControl(req Request) bool {
+	if c.Config.Provider == Anthropic { // it caches only on request
+		return req.Continues
+	}
 	return !req.Continues && c.Config.chargesForCaching()
 }
 

@@ -1,6 +1,9 @@
 package llm
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // Usage counts the tokens of all calls for one answer.
 type Usage struct {
@@ -14,9 +17,9 @@ func estimateTokens(bytes int) int { return (bytes + 3) / 4 }
 // usageOf returns the tokens of one call. Services report them last, so those of a call that was broken off are
 // estimated.
 func usageOf(got outcome, sentTokens, readBytes, maxTokens int) Usage {
-	estimated := got.input <= 0 && got.output <= 0
+	estimated := got.output <= 0 && (got.input <= 0 || got.finish == "")
 	if estimated {
-		got.input = sentTokens
+		got.input = cmp.Or(max(got.input, 0), sentTokens) // the Messages API reports it first
 		got.output = min(estimateTokens(readBytes+got.reasoning.textBytes()+got.calls.bytes), maxTokens)
 	}
 

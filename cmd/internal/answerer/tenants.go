@@ -1,7 +1,6 @@
 package answerer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -165,50 +164,58 @@ func (t *Tenants) client(tenant string, own *nodev1.TenantLlm) (*tenantClient, e
 
 // Test implements [search.TenantLLMs]. It uses a client of its own, which no circuit breaker stops.
 func (t *Tenants) Test(ctx context.Context, own *nodev1.TenantLlm) (*v1.TestLlmResponse, error) {
-	config := t.configOf(own.GetSettings(), own.GetApiKey())
-
-	checks := time.Duration(2)
-	if config.MaxImages > 0 {
-		checks++
-	}
-
-	config.Timeout = cmp.Or(config.Timeout, time.Minute)
-
-	// The LLM must time out before the caller does, so that there is a result to show. The checks share most of
-	// the time.
-	if deadline, ok := ctx.Deadline(); ok {
-		share := max(time.Until(deadline)*9/10/checks, time.Millisecond)
-		config.Timeout = share
-		config.ResearchTimeout = share
-	}
-	model, err := llm.New(config)
+	model, err := llm.New(t.configOf(own.GetSettings(), own.GetApiKey()))
 	if err != nil {
 		return nil, invalidError(err.Error())
 	}
 
-	writer := prompts.New(model)
-	if err := checkWithin(ctx, config.Timeout, writer.CheckAnswer); err != nil {
+	// The LLM must time out before the caller does, so that there is a result to show.
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*9/10)
+		defer cancel()
+	}
+
+	speed, err := model.MeasureSpeed(ctx)
+	if err != nil {
 		return &v1.TestLlmResponse{Failure: failureOf(err)}, nil
 	}
 
 	out := &v1.TestLlmResponse{}
-	if err := checkWithin(ctx, config.Timeout, writer.CheckTools); err != nil {
-		out.ToolsFailure = failureOf(err)
-	}
-	if config.MaxImages > 0 {
-		check := func(ctx context.Context) error { return vision.CheckImages(ctx, model) }
-		if err := checkWithin(ctx, config.Timeout, check); err != nil {
-			out.ImagesFailure = failureOf(err)
+	if speed > 0 {
+		out.Speed = &v1.LlmSpeed{
+			TokensPerSecond:           float64(speed),
+			RecommendedMaxPromptBytes: int32(speed.RecommendedPrompt()),
+			Advice:                    speed.Advice(model.Config.MaxPrompt),
+			ChecksSkipped:             !speed.AllowsChecks(ctx),
 		}
+	}
+	if !out.GetSpeed().GetChecksSkipped() {
+		runChecks(ctx, model, out)
 	}
 	return out, nil
 }
 
-// checkWithin limits the time of a check, which may make several requests.
-func checkWithin(ctx context.Context, limit time.Duration, check func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return check(ctx)
+// runChecks tests an answer, tools and images, and adds their failures to out.
+func runChecks(ctx context.Context, model *llm.Client, out *v1.TestLlmResponse) {
+	writer := prompts.New(model)
+	switch err := writer.CheckAnswer(ctx); {
+	case out.GetSpeed() != nil && ctx.Err() != nil: // it has responded before, and may think for long
+		out.Speed.ChecksSkipped = true
+		return
+	case err != nil:
+		out.Failure = failureOf(err)
+		return
+	}
+
+	if err := writer.CheckTools(ctx); err != nil {
+		out.ToolsFailure = failureOf(err)
+	}
+	if model.Config.MaxImages > 0 {
+		if err := vision.CheckImages(ctx, model); err != nil {
+			out.ImagesFailure = failureOf(err)
+		}
+	}
 }
 
 // failureOf describes the error of a check to the tenant's admin.
@@ -222,7 +229,7 @@ func failureOf(err error) *v1.LlmFailure {
 
 	if status, ok := errors.AsType[*service.StatusError](err); ok {
 		out.ProviderStatus = int32(status.Code)
-		out.ProviderMessage = status.Message
 	}
+	out.ProviderMessage = service.MessageOf(err)
 	return out
 }

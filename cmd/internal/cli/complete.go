@@ -23,7 +23,7 @@ const defaultCompletionTimeout = time.Second
 // flagValues returns the choices of the flags that accept a fixed set of values.
 func flagValues() map[string][]string {
 	return map[string][]string{
-		"provider":         {"openai", "ollama"},
+		"provider":         {"openai", "anthropic", "ollama"},
 		"reasoning-effort": {"none", "minimal", "low", "medium", "high", "xhigh", "max"},
 		"color":            {"auto", "always", "never"},
 		"compression":      {"zstd", "none"},

@@ -17,6 +17,7 @@ import (
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/service"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -40,6 +41,11 @@ func (r *Report) add(severity v1.FindingSeverity, fix, message string) {
 	r.findings = append(r.findings, &v1.Finding{Check: r.Name, Severity: severity, Message: message, Fix: fix})
 }
 
+// Notef reports a measurement.
+func (r *Report) Notef(format string, args ...any) {
+	r.add(v1.FindingSeverity_FINDING_SEVERITY_OK, "", fmt.Sprintf(format, args...))
+}
+
 // Warnf reports something that needs attention soon.
 func (r *Report) Warnf(fix, format string, args ...any) {
 	r.add(v1.FindingSeverity_FINDING_SEVERITY_WARNING, fix, fmt.Sprintf(format, args...))
@@ -52,17 +58,31 @@ func (r *Report) Errorf(fix, format string, args ...any) {
 
 // Failed reports err as an error unless it is nil, and returns whether it did.
 func (r *Report) Failed(fix string, err error) bool {
+	says := serviceSays(err)
+	if says != "" { // it is running, and knows the cause better
+		fix = strings.Replace(fix, "Start the service", "Follow the service's message", 1)
+	}
+
 	switch e, ofService := errors.AsType[*pipeline.Error](err); {
 	case ofService && e.Err != nil:
-		r.Errorf(fix, "%s (%v)", e.Message, e.Err)
+		r.Errorf(fix, "%s (%v)%s", e.Message, e.Err, says)
 	case ofService:
 		r.Errorf(fix, "%s", e.Message)
 	case errors.Is(err, context.DeadlineExceeded):
 		r.Errorf(fix, "%s: timed out", r.Subject)
 	case err != nil:
-		r.Errorf(fix, "%s: %s", r.Subject, strings.ReplaceAll(err.Error(), storeapi.ErrUnavailable.Error()+": ", ""))
+		r.Errorf(fix, "%s: %s%s", r.Subject, strings.ReplaceAll(err.Error(), storeapi.ErrUnavailable.Error()+": ", ""), says)
 	}
 	return err != nil
+}
+
+// serviceSays quotes a service's own reason for an error, or returns "". Errors leave it out, because it may repeat
+// the request, but that of a check has no tenant's text.
+func serviceSays(err error) string {
+	if message := service.MessageOf(err); message != "" {
+		return ". The service says: " + message
+	}
+	return ""
 }
 
 // Probe returns a check that runs probe, and suggests the same fix for any error.

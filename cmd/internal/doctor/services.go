@@ -88,10 +88,12 @@ func LocalModel(cache hub.Cache, name, commit string, kind transformer.Kind, loa
 }
 
 // LLM requests one short answer from the language model, has it call a tool, and read an image if it gets any.
+// Of a local model, it also measures the speed.
 func LLM(cfg llm.Config) Check {
 	const (
 		fix      = "Start the service, or correct answers.url, model and api_key_file."
 		toolsFix = "Use a model with tool calls, and enable them in its server. Answers without research mode are not affected."
+		slowFix  = "Try it with granary ask, which waits longer. For faster answers, use a GPU or a smaller model."
 		imageFix = "Use a model with vision, or remove answers.max_images. Until then, answers use only the text of figures."
 	)
 	return Check{"llm", "language model " + cfg.Model, func(ctx context.Context, r *Report) {
@@ -100,9 +102,25 @@ func LLM(cfg llm.Config) Check {
 			return
 		}
 		defer model.Close()
-		writer := prompts.New(model)
 
-		if r.Failed(fix, writer.CheckAnswer(ctx)) {
+		speed, err := model.MeasureSpeed(ctx)
+		if r.Failed(fix, err) {
+			return
+		}
+		if speed > 0 {
+			r.Notef("%s responds. %s", r.Subject, speed.Advice(model.Config.MaxPrompt))
+		}
+
+		writer := prompts.New(model)
+		hasTime := speed.AllowsChecks(ctx)
+		if hasTime {
+			err = writer.CheckAnswer(ctx)
+		}
+		if speed > 0 && (!hasTime || ctx.Err() != nil) {
+			r.Warnf(slowFix, "%s is too slow to test a whole answer, tools and images", r.Subject)
+			return
+		}
+		if r.Failed(fix, err) {
 			return
 		}
 
@@ -114,14 +132,14 @@ func LLM(cfg llm.Config) Check {
 				r.Subject,
 			)
 		case err != nil:
-			r.Warnf(toolsFix, "%s: research mode cannot call tools: %v", r.Subject, err)
+			r.Warnf(toolsFix, "%s: research mode cannot call tools: %v%s", r.Subject, err, serviceSays(err))
 		}
 
 		if cfg.MaxImages == 0 {
 			return
 		}
 		if err := vision.CheckImages(ctx, model); err != nil {
-			r.Warnf(imageFix, "%s: the test with an image failed: %v", r.Subject, err)
+			r.Warnf(imageFix, "%s: the test with an image failed: %v%s", r.Subject, err, serviceSays(err))
 		}
 	}}
 }

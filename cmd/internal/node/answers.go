@@ -17,7 +17,7 @@ import (
 
 // AnswersConfig configures the LLM that writes answers.
 type AnswersConfig struct {
-	// Provider: openai (and what is compatible with it) or ollama. Default: none.
+	// Provider: openai (and what is compatible with it), anthropic or ollama. Default: none.
 	Provider string `yaml:"provider"`
 	// URL of the service, up to and without /chat/completions. Default: the provider's usual one.
 	URL string `yaml:"url"`

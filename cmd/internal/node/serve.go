@@ -79,7 +79,7 @@ OLLAMA_MODEL.`,
 	f.BoolVar(&flags.Fetch.AllowLoopback, "allow-loopback", false,
 		"let tenants' websites, connectors, webhooks and LLMs reach any port of this machine")
 	f.StringVar(&flags.Answers.Provider, "llm-provider", "",
-		"LLM service for chat: openai (and compatible ones) or ollama")
+		"LLM service for chat: openai (and compatible ones), anthropic or ollama")
 	f.StringVar(&flags.Answers.Model, "llm-model", "", "name of the LLM")
 	f.StringVar(&flags.Answers.URL, "llm-url", "",
 		"base URL of the LLM service; its key is read from GRANARY_ANSWERS_API_KEY")

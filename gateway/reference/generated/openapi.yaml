@@ -3938,7 +3938,7 @@ paths:
         node uses it.
 
         Errors: INVALID_ARGUMENT (LLM_INVALID, LLM_KEY_REQUIRED), FAILED_PRECONDITION
-        (TENANT_LLM_FORBIDDEN).
+        (TENANT_LLM_FORBIDDEN, UPGRADE_UNFINISHED).
 
         Required role: admin.
       x-granary-role: admin
@@ -8772,7 +8772,8 @@ components:
         background:
           description: |-
             With conversationId only: the answer continues if the caller disconnects, for up to 15 minutes from
-            the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+            the question, or twice answers.timeout if that is longer.
+            WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
             only turnId. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
           type: boolean
         replaceTurnId:
@@ -8797,8 +8798,8 @@ components:
           type: boolean
         progress:
           description: |-
-            Sends a message with only queries after each search. Otherwise the stream may be silent until the
-            LLM starts to answer, because found waits for a possible second search.
+            Sends a message with only queries after each search, and every 10 seconds of a call of the LLM.
+            Otherwise the stream may be silent for minutes, because found waits for the first citation.
           type: boolean
         repeatFound:
           description: |-
@@ -16910,13 +16911,13 @@ components:
       type: object
       properties:
         provider:
-          description: openai, for OpenAI and every compatible service, or ollama.
+          description: openai, for OpenAI and every compatible service; anthropic, for the Messages API; or ollama.
           type: string
           maxLength: 32
         url:
           description: |-
-            The base URL, without /chat/completions. Default: the provider's usual one. It must pass the same
-            address guard as the URL of a connector.
+            The base URL, without /chat/completions or /messages. Default: the provider's usual one. It must
+            pass the same address guard as the URL of a connector.
           type: string
           maxLength: 2048
         model:
@@ -16925,7 +16926,7 @@ components:
           pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
           maxLength: 200
         maxTokens:
-          description: "The longest answer, in tokens. Default: 2,048."
+          description: "The output tokens of each call, including thinking. Default: 2,048, for a model that thinks 16,384."
           type: integer
           format: int32
           minimum: 0
@@ -16972,6 +16973,24 @@ components:
         providerMessage:
           description: The provider's own message, with the API key redacted.
           type: string
+    LlmSpeed:
+      description: How fast an LLM reads a prompt.
+      type: object
+      properties:
+        tokensPerSecond:
+          description: As measured on a short prompt. A long one is read more slowly.
+          type: number
+          format: double
+        recommendedMaxPromptBytes:
+          description: The size that the LLM reads in about a minute, from 4 KiB to 24 KiB.
+          type: integer
+          format: int32
+        advice:
+          description: Both in words, with the time that the current size takes.
+          type: string
+        checksSkipped:
+          description: The LLM responded, but is too slow to test a whole answer, tools and images within this call.
+          type: boolean
     LocatePassageRequest:
       type: object
       required:
@@ -20907,6 +20926,9 @@ components:
         imagesFailure:
           $ref: "#/components/schemas/LlmFailure"
           description: Why the LLM, although it answered, did not read an image. Tested only if maxImages is set.
+        speed:
+          $ref: "#/components/schemas/LlmSpeed"
+          description: "Set only for a local LLM: Ollama, or one at a private address."
     TestQuestion:
       description: A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
       type: object

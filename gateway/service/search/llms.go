@@ -9,6 +9,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/llm"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -68,6 +70,11 @@ func (s llms) SetLlm(ctx context.Context, req *v1.SetLlmRequest) (*v1.SetLlmResp
 	}
 	if err := s.cfg.TenantLLMs.Normalize(req.GetLlm()); err != nil {
 		return nil, err
+	}
+
+	// A node of the previous release would fail all of the tenant's questions.
+	if llm.Provider(req.GetLlm().GetProvider()) == llm.Anthropic && !s.Allows(kb.FeatureMessagesAPI) {
+		return nil, kb.UpgradeUnfinished()
 	}
 
 	key := rpc.TakeRequestID(&req.RequestId)

@@ -69,6 +69,7 @@ const (
 	FeatureIdentities
 	FeatureReplicas
 
+	FeatureMessagesAPI
 	FeatureTableReadings
 	FeatureFolderRules
 
@@ -159,6 +160,7 @@ var features = [featureCount]struct {
 		"presets of single sign-on, requiring it, SCIM, and linking members to accounts",
 	},
 
+	FeatureMessagesAPI:   {FormatEighth, "the provider `anthropic` for a tenant's own LLM"},
 	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
 	FeatureFolderRules:   {FormatEighth, "access rules of folders, and listing the documents of a folder"},
 

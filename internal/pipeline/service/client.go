@@ -30,8 +30,9 @@ type Client struct {
 
 	Endpoint  string
 	Model     string
-	Key       Key    // nil: none
-	KeyHeader string // "" sends the key as a bearer token
+	Key       Key               // nil: none
+	KeyHeader string            // "" sends the key as a bearer token
+	Header    map[string]string // further headers of each request
 
 	// TenantTransport is set if a tenant chose the service, and guards its address. Such a service sees no trace,
 	// and errors do not refer to the server's configuration.
@@ -180,6 +181,9 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 	if trace := tracing.Parent(ctx); trace != "" && !c.isTenants() {
 		req.Header.Set(tracing.Header, trace) // the operator configured this service, so it may see the trace
 	}
+	for name, value := range c.Header {
+		req.Header.Set(name, value)
+	}
 	switch key := c.Key.Current(); {
 	case key == "":
 	case c.KeyHeader != "":
@@ -250,6 +254,8 @@ func (c *Client) statusError(resp *http.Response) error {
 		return c.Error("REJECTED", cause, "says that the account has no credit left. Check its billing.")
 	case code == http.StatusTooManyRequests:
 		return c.Error("RATE_LIMITED", cause, "is rate limiting requests.")
+	case code == http.StatusForbidden: // also for a region, a model or a network that the account may not use
+		return c.Error("UNAUTHORIZED", cause, "denied access (status 403). %s", c.WhereToLook())
 	case status.BadKey && c.isTenants():
 		return c.Error("UNAUTHORIZED", cause, "rejected the API key. A tenant admin can replace it.")
 	case status.BadKey:
@@ -274,6 +280,14 @@ func (c *Client) statusError(resp *http.Response) error {
 		return c.Error("UNAVAILABLE", cause, "failed with status %d.", code)
 	default:
 		return c.Error("REJECTED", cause,
-			"rejects all requests with status %d. Check the service's logs or account status.", code)
+			"rejects all requests with status %d. %s", code, c.WhereToLook())
 	}
+}
+
+// WhereToLook names the command that shows the service's own reason for a rejection.
+func (c *Client) WhereToLook() string {
+	if c.isTenants() {
+		return "A tenant admin can see its reason with granary llm test."
+	}
+	return "An operator can see its reason with granary doctor."
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/lazyregexp"
 )
 
@@ -77,9 +76,6 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 // errorToken is what the type and the code of an error look like.
 var errorToken = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
 
-// maxMessageBytes limits the message of a [StatusError].
-const maxMessageBytes = 500
-
 // readStatusError reads an error response, which may echo the API key or a tenant's text. The result has no key, and
 // prints only what is safe to log: the type and the code.
 func readStatusError(status int, body io.Reader, key Secret) *StatusError {
@@ -90,7 +86,8 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 		Param   any `json:"param"`
 	}
 	var answer struct {
-		Error json.RawMessage `json:"error"` // a string on some servers
+		Error  json.RawMessage `json:"error"`  // a string on some servers
+		Detail json.RawMessage `json:"detail"` // FastAPI, and so Voyage, Jina and many local servers
 		detail
 	}
 	const read = 16 << 10
@@ -105,7 +102,7 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 		TooLarge: status == http.StatusTooManyRequests && strings.Contains(message, "Request too large"),
 	}
 	for _, token := range []any{inner.Type, inner.Code, answer.Type, answer.Code} {
-		if text, ok := token.(string); ok && errorToken.MatchString(text) && !key.isIn(text) {
+		if text, ok := token.(string); ok && text != "error" && errorToken.MatchString(text) && !key.isIn(text) {
 			out.Detail += " " + text
 		}
 	}
@@ -128,7 +125,7 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 	var plain string
 	_ = json.Unmarshal(answer.Error, &plain)
 	outer, _ := answer.Message.(string)
-	out.Message = clip.Bytes(key.redact(cmp.Or(message, plain, outer)), maxMessageBytes)
+	out.Message = cleanMessage(cmp.Or(message, plain, outer, textOf(answer.Detail)), key)
 	return out
 }
 

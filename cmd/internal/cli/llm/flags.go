@@ -22,12 +22,13 @@ type llmFlags struct {
 
 func addFlags(cmd *cobra.Command, a *cmdutil.App) *llmFlags {
 	f := &llmFlags{set: pflag.NewFlagSet("llm", pflag.ContinueOnError), stdin: a.Env.Stdin}
-	f.set.StringVar(&f.passed.Provider, "provider", "", "openai (the default, and compatible services) or ollama")
+	f.set.StringVar(&f.passed.Provider, "provider", "", "openai (the default, and compatible services), anthropic or ollama")
 	f.set.StringVar(&f.passed.Url, "url", "", "base URL, without /chat/completions (default: the provider's usual one)")
 	f.set.StringVar(&f.passed.Model, "model", "", "the provider's name of the model")
 	f.set.StringVar(&f.keyFile, "api-key-file", "", "read the API key from this `file`, or - for standard input")
 	f.set.BoolVar(&f.noKey, "no-api-key", false, "send no API key")
-	f.set.Int32Var(&f.passed.MaxTokens, "max-tokens", 0, "maximum output tokens, including reasoning (default 2048)")
+	f.set.Int32Var(&f.passed.MaxTokens, "max-tokens", 0,
+		"maximum output tokens, including reasoning (default 2048, for a model that thinks 16384)")
 	f.set.Int32Var(&f.passed.MaxPromptBytes, "max-prompt-bytes", 0,
 		"budget for the passages and history in a prompt (default 24576, for Ollama 8192)")
 	f.set.Int32Var(&f.passed.MaxImages, "max-images", 0,

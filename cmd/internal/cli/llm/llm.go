@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,6 +37,7 @@ func newSetCmd(a *cmdutil.App) *cobra.Command {
 		Long: `Changes only the settings that you pass. The API key is stored encrypted and never shown again. To
 change the URL or the provider, pass the key again, or --no-api-key.`,
 		Example: `  granary llm set --model gpt-6-luna --api-key-file key.txt
+  granary llm set --provider anthropic --model claude-sonnet-5-5 --api-key-file key.txt
   granary llm set --provider ollama --url https://ollama.example.com/v1 --model llama3.1 --no-api-key`,
 		Args: cobra.NoArgs,
 	}
@@ -101,7 +103,8 @@ func newTestCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Ask the LLM for a short answer, and show the provider's error",
 		Long: `Tests the connected LLM. The flags change its settings for this test only. The exit code is 1 if the
 LLM does not answer. An LLM that cannot call tools gets a warning, because only research mode needs them.
-So does one that has --max-images and cannot read an image.`,
+So does one that has --max-images and cannot read an image. For a local LLM, the test also measures how fast
+it reads, and recommends a value for --max-prompt-bytes.`,
 		Example: `  granary llm test
   granary llm test --model gpt-6-luna --api-key-file key.txt`,
 		Args: cobra.NoArgs,
@@ -116,6 +119,9 @@ So does one that has --max-images and cannot read an image.`,
 			}
 		}
 
+		if !cmd.Flags().Changed("timeout") {
+			s.Timeout = time.Minute // the most that the server allows; a local model may have to load
+		}
 		res, err := cmdutil.Call(ctx, s, s.LLMs.TestLlm, req)
 		if err := out.Show(res, err, func() { printTest(out, res) }); err != nil {
 			return err
@@ -131,6 +137,8 @@ So does one that has --max-images and cannot read an image.`,
 func printTest(o *output.Printer, res *granaryv1.TestLlmResponse) {
 	switch {
 	case res.GetFailure() != nil: // the command's error describes it
+	case res.GetSpeed().GetChecksSkipped():
+		o.Printf("the LLM responded, but is too slow to test a whole answer, tools and images\n")
 	case res.GetToolsFailure() != nil:
 		o.Printf("the LLM answered\n")
 		o.Notef("warning: research mode cannot call tools. %s", describeFailure(res.GetToolsFailure()))
@@ -138,6 +146,9 @@ func printTest(o *output.Printer, res *granaryv1.TestLlmResponse) {
 		o.Printf("the LLM answered, and called a tool\n")
 	}
 
+	if advice := res.GetSpeed().GetAdvice(); advice != "" {
+		o.Printf("%s\n", output.OneLine(advice))
+	}
 	if failure := res.GetImagesFailure(); failure != nil {
 		o.Notef("warning: the LLM does not read images. %s", describeFailure(failure))
 	}
@@ -148,6 +159,8 @@ func describeFailure(f *granaryv1.LlmFailure) string {
 	if status := f.GetProviderStatus(); status != 0 {
 		text += fmt.Sprintf(" The provider replied with status %d: %s",
 			status, cmp.Or(f.GetProviderMessage(), "no message"))
+	} else if f.GetProviderMessage() != "" {
+		text += " The provider replied: " + f.GetProviderMessage()
 	}
 	return output.OneLine(strings.TrimSpace(text))
 }

@@ -27,14 +27,14 @@ const (
 // The settings of an LLM.
 type Llm struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// openai, for OpenAI and every compatible service, or ollama.
+	// openai, for OpenAI and every compatible service; anthropic, for the Messages API; or ollama.
 	Provider string `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
-	// The base URL, without /chat/completions. Default: the provider's usual one. It must pass the same
-	// address guard as the URL of a connector.
+	// The base URL, without /chat/completions or /messages. Default: the provider's usual one. It must
+	// pass the same address guard as the URL of a connector.
 	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	// The provider's name of the model.
 	Model string `protobuf:"bytes,3,opt,name=model,proto3" json:"model,omitempty"`
-	// The longest answer, in tokens. Default: 2,048.
+	// The output tokens of each call, including thinking. Default: 2,048, for a model that thinks 16,384.
 	MaxTokens int32 `protobuf:"varint,4,opt,name=max_tokens,json=maxTokens,proto3" json:"max_tokens,omitempty"`
 	// The limit of the passages and history in a prompt. Default: 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int32 `protobuf:"varint,5,opt,name=max_prompt_bytes,json=maxPromptBytes,proto3" json:"max_prompt_bytes,omitempty"`
@@ -418,6 +418,8 @@ type TestLlmResponse struct {
 	ToolsFailure *LlmFailure `protobuf:"bytes,2,opt,name=tools_failure,json=toolsFailure,proto3" json:"tools_failure,omitempty"`
 	// Why the LLM, although it answered, did not read an image. Tested only if max_images is set.
 	ImagesFailure *LlmFailure `protobuf:"bytes,550,opt,name=images_failure,json=imagesFailure,proto3" json:"images_failure,omitempty"`
+	// Set only for a local LLM: Ollama, or one at a private address.
+	Speed         *LlmSpeed `protobuf:"bytes,3,opt,name=speed,proto3" json:"speed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,6 +475,86 @@ func (x *TestLlmResponse) GetImagesFailure() *LlmFailure {
 	return nil
 }
 
+func (x *TestLlmResponse) GetSpeed() *LlmSpeed {
+	if x != nil {
+		return x.Speed
+	}
+	return nil
+}
+
+// How fast an LLM reads a prompt.
+type LlmSpeed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As measured on a short prompt. A long one is read more slowly.
+	TokensPerSecond float64 `protobuf:"fixed64,1,opt,name=tokens_per_second,json=tokensPerSecond,proto3" json:"tokens_per_second,omitempty"`
+	// The size that the LLM reads in about a minute, from 4 KiB to 24 KiB.
+	RecommendedMaxPromptBytes int32 `protobuf:"varint,2,opt,name=recommended_max_prompt_bytes,json=recommendedMaxPromptBytes,proto3" json:"recommended_max_prompt_bytes,omitempty"`
+	// Both in words, with the time that the current size takes.
+	Advice string `protobuf:"bytes,3,opt,name=advice,proto3" json:"advice,omitempty"`
+	// The LLM responded, but is too slow to test a whole answer, tools and images within this call.
+	ChecksSkipped bool `protobuf:"varint,4,opt,name=checks_skipped,json=checksSkipped,proto3" json:"checks_skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LlmSpeed) Reset() {
+	*x = LlmSpeed{}
+	mi := &file_granary_v1_llm_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LlmSpeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LlmSpeed) ProtoMessage() {}
+
+func (x *LlmSpeed) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_llm_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LlmSpeed.ProtoReflect.Descriptor instead.
+func (*LlmSpeed) Descriptor() ([]byte, []int) {
+	return file_granary_v1_llm_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LlmSpeed) GetTokensPerSecond() float64 {
+	if x != nil {
+		return x.TokensPerSecond
+	}
+	return 0
+}
+
+func (x *LlmSpeed) GetRecommendedMaxPromptBytes() int32 {
+	if x != nil {
+		return x.RecommendedMaxPromptBytes
+	}
+	return 0
+}
+
+func (x *LlmSpeed) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *LlmSpeed) GetChecksSkipped() bool {
+	if x != nil {
+		return x.ChecksSkipped
+	}
+	return false
+}
+
 // A failed call of an LLM.
 type LlmFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -490,7 +572,7 @@ type LlmFailure struct {
 
 func (x *LlmFailure) Reset() {
 	*x = LlmFailure{}
-	mi := &file_granary_v1_llm_proto_msgTypes[7]
+	mi := &file_granary_v1_llm_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +584,7 @@ func (x *LlmFailure) String() string {
 func (*LlmFailure) ProtoMessage() {}
 
 func (x *LlmFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_llm_proto_msgTypes[7]
+	mi := &file_granary_v1_llm_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +597,7 @@ func (x *LlmFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LlmFailure.ProtoReflect.Descriptor instead.
 func (*LlmFailure) Descriptor() ([]byte, []int) {
-	return file_granary_v1_llm_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_llm_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LlmFailure) GetReason() string {
@@ -557,7 +639,7 @@ type DeleteLlmRequest struct {
 
 func (x *DeleteLlmRequest) Reset() {
 	*x = DeleteLlmRequest{}
-	mi := &file_granary_v1_llm_proto_msgTypes[8]
+	mi := &file_granary_v1_llm_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +651,7 @@ func (x *DeleteLlmRequest) String() string {
 func (*DeleteLlmRequest) ProtoMessage() {}
 
 func (x *DeleteLlmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_llm_proto_msgTypes[8]
+	mi := &file_granary_v1_llm_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +664,7 @@ func (x *DeleteLlmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLlmRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLlmRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_llm_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_llm_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteLlmRequest) GetRequestId() string {
@@ -630,11 +712,17 @@ const file_granary_v1_llm_proto_rawDesc = "" +
 	"\x03llm\x18\x01 \x01(\v2\x0f.granary.v1.LlmR\x03llm\x123\n" +
 	"\aapi_key\x18\x02 \x01(\tB\x15\xbaH\x0fr\r\x18\x80@2\b^[!-~]*$\x80\x01\x01H\x00R\x06apiKey\x88\x01\x01B\n" +
 	"\n" +
-	"\b_api_key\"\xc0\x01\n" +
+	"\b_api_key\"\xec\x01\n" +
 	"\x0fTestLlmResponse\x120\n" +
 	"\afailure\x18\x01 \x01(\v2\x16.granary.v1.LlmFailureR\afailure\x12;\n" +
 	"\rtools_failure\x18\x02 \x01(\v2\x16.granary.v1.LlmFailureR\ftoolsFailure\x12>\n" +
-	"\x0eimages_failure\x18\xa6\x04 \x01(\v2\x16.granary.v1.LlmFailureR\rimagesFailure\"\x92\x01\n" +
+	"\x0eimages_failure\x18\xa6\x04 \x01(\v2\x16.granary.v1.LlmFailureR\rimagesFailure\x12*\n" +
+	"\x05speed\x18\x03 \x01(\v2\x14.granary.v1.LlmSpeedR\x05speed\"\xb6\x01\n" +
+	"\bLlmSpeed\x12*\n" +
+	"\x11tokens_per_second\x18\x01 \x01(\x01R\x0ftokensPerSecond\x12?\n" +
+	"\x1crecommended_max_prompt_bytes\x18\x02 \x01(\x05R\x19recommendedMaxPromptBytes\x12\x16\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\x12%\n" +
+	"\x0echecks_skipped\x18\x04 \x01(\bR\rchecksSkipped\"\x92\x01\n" +
 	"\n" +
 	"LlmFailure\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
@@ -663,7 +751,7 @@ func file_granary_v1_llm_proto_rawDescGZIP() []byte {
 	return file_granary_v1_llm_proto_rawDescData
 }
 
-var file_granary_v1_llm_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_granary_v1_llm_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_granary_v1_llm_proto_goTypes = []any{
 	(*Llm)(nil),                   // 0: granary.v1.Llm
 	(*GetLlmRequest)(nil),         // 1: granary.v1.GetLlmRequest
@@ -672,33 +760,35 @@ var file_granary_v1_llm_proto_goTypes = []any{
 	(*SetLlmResponse)(nil),        // 4: granary.v1.SetLlmResponse
 	(*TestLlmRequest)(nil),        // 5: granary.v1.TestLlmRequest
 	(*TestLlmResponse)(nil),       // 6: granary.v1.TestLlmResponse
-	(*LlmFailure)(nil),            // 7: granary.v1.LlmFailure
-	(*DeleteLlmRequest)(nil),      // 8: granary.v1.DeleteLlmRequest
-	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
-	(*emptypb.Empty)(nil),         // 10: google.protobuf.Empty
+	(*LlmSpeed)(nil),              // 7: granary.v1.LlmSpeed
+	(*LlmFailure)(nil),            // 8: granary.v1.LlmFailure
+	(*DeleteLlmRequest)(nil),      // 9: granary.v1.DeleteLlmRequest
+	(*timestamppb.Timestamp)(nil), // 10: google.protobuf.Timestamp
+	(*emptypb.Empty)(nil),         // 11: google.protobuf.Empty
 }
 var file_granary_v1_llm_proto_depIdxs = []int32{
-	9,  // 0: granary.v1.Llm.update_time:type_name -> google.protobuf.Timestamp
+	10, // 0: granary.v1.Llm.update_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: granary.v1.GetLlmResponse.llm:type_name -> granary.v1.Llm
 	0,  // 2: granary.v1.SetLlmRequest.llm:type_name -> granary.v1.Llm
 	0,  // 3: granary.v1.SetLlmResponse.llm:type_name -> granary.v1.Llm
 	0,  // 4: granary.v1.TestLlmRequest.llm:type_name -> granary.v1.Llm
-	7,  // 5: granary.v1.TestLlmResponse.failure:type_name -> granary.v1.LlmFailure
-	7,  // 6: granary.v1.TestLlmResponse.tools_failure:type_name -> granary.v1.LlmFailure
-	7,  // 7: granary.v1.TestLlmResponse.images_failure:type_name -> granary.v1.LlmFailure
-	1,  // 8: granary.v1.LlmService.GetLlm:input_type -> granary.v1.GetLlmRequest
-	3,  // 9: granary.v1.LlmService.SetLlm:input_type -> granary.v1.SetLlmRequest
-	5,  // 10: granary.v1.LlmService.TestLlm:input_type -> granary.v1.TestLlmRequest
-	8,  // 11: granary.v1.LlmService.DeleteLlm:input_type -> granary.v1.DeleteLlmRequest
-	2,  // 12: granary.v1.LlmService.GetLlm:output_type -> granary.v1.GetLlmResponse
-	4,  // 13: granary.v1.LlmService.SetLlm:output_type -> granary.v1.SetLlmResponse
-	6,  // 14: granary.v1.LlmService.TestLlm:output_type -> granary.v1.TestLlmResponse
-	10, // 15: granary.v1.LlmService.DeleteLlm:output_type -> google.protobuf.Empty
-	12, // [12:16] is the sub-list for method output_type
-	8,  // [8:12] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	8,  // 5: granary.v1.TestLlmResponse.failure:type_name -> granary.v1.LlmFailure
+	8,  // 6: granary.v1.TestLlmResponse.tools_failure:type_name -> granary.v1.LlmFailure
+	8,  // 7: granary.v1.TestLlmResponse.images_failure:type_name -> granary.v1.LlmFailure
+	7,  // 8: granary.v1.TestLlmResponse.speed:type_name -> granary.v1.LlmSpeed
+	1,  // 9: granary.v1.LlmService.GetLlm:input_type -> granary.v1.GetLlmRequest
+	3,  // 10: granary.v1.LlmService.SetLlm:input_type -> granary.v1.SetLlmRequest
+	5,  // 11: granary.v1.LlmService.TestLlm:input_type -> granary.v1.TestLlmRequest
+	9,  // 12: granary.v1.LlmService.DeleteLlm:input_type -> granary.v1.DeleteLlmRequest
+	2,  // 13: granary.v1.LlmService.GetLlm:output_type -> granary.v1.GetLlmResponse
+	4,  // 14: granary.v1.LlmService.SetLlm:output_type -> granary.v1.SetLlmResponse
+	6,  // 15: granary.v1.LlmService.TestLlm:output_type -> granary.v1.TestLlmResponse
+	11, // 16: granary.v1.LlmService.DeleteLlm:output_type -> google.protobuf.Empty
+	13, // [13:17] is the sub-list for method output_type
+	9,  // [9:13] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_llm_proto_init() }
@@ -715,7 +805,7 @@ func file_granary_v1_llm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_llm_proto_rawDesc), len(file_granary_v1_llm_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

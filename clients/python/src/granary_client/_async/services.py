@@ -921,7 +921,7 @@ class LlmService:
     async def set_llm(self, request: v1.SetLlmRequest, *, timeout: float | None = None) -> v1.SetLlmResponse:
         """Connects an LLM, or replaces the connected one, without calling it. The next question on any
         node uses it. Errors: INVALID_ARGUMENT (LLM_INVALID, LLM_KEY_REQUIRED), FAILED_PRECONDITION
-        (TENANT_LLM_FORBIDDEN).
+        (TENANT_LLM_FORBIDDEN, UPGRADE_UNFINISHED).
         """
         return await self._connection.call("granary.v1.LlmService/SetLlm", request, v1.SetLlmResponse, timeout)
 

@@ -68,7 +68,8 @@ class AskRequest(Message):
     # cannot be combined with history, previous_answer_id, store or as_user.
     conversation_id: str = ""
     # With conversation_id only: the answer continues if the caller disconnects, for up to 15 minutes from
-    # the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+    # the question, or twice answers.timeout if that is longer.
+    # WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
     # only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
     background: bool = False
     # With conversation_id only: the question replaces the turn with this id, which is erased with all later
@@ -81,8 +82,8 @@ class AskRequest(Message):
     research: bool | None = None
     # Streams the steps also if it is the setting, not this request, that turns research mode on.
     steps: bool = False
-    # Sends a message with only queries after each search. Otherwise the stream may be silent until the
-    # LLM starts to answer, because found waits for a possible second search.
+    # Sends a message with only queries after each search, and every 10 seconds of a call of the LLM.
+    # Otherwise the stream may be silent for minutes, because found waits for the first citation.
     progress: bool = False
     # Allows a second found among the statements, which has the hits of the first at the same positions,
     # and then more. Without it, an answer that has begun gets no second search for an open part.

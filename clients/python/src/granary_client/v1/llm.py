@@ -10,14 +10,14 @@ from .._message import Message
 class Llm(Message):
     """The settings of an LLM."""
 
-    # openai, for OpenAI and every compatible service, or ollama.
+    # openai, for OpenAI and every compatible service; anthropic, for the Messages API; or ollama.
     provider: str = ""
-    # The base URL, without /chat/completions. Default: the provider's usual one. It must pass the same
-    # address guard as the URL of a connector.
+    # The base URL, without /chat/completions or /messages. Default: the provider's usual one. It must
+    # pass the same address guard as the URL of a connector.
     url: str = ""
     # The provider's name of the model.
     model: str = ""
-    # The longest answer, in tokens. Default: 2,048.
+    # The output tokens of each call, including thinking. Default: 2,048, for a model that thinks 16,384.
     max_tokens: int = 0
     # The limit of the passages and history in a prompt. Default: 24 KiB, for Ollama 8 KiB.
     max_prompt_bytes: int = 0
@@ -82,6 +82,21 @@ class TestLlmResponse(Message):
     tools_failure: LlmFailure | None = None
     # Why the LLM, although it answered, did not read an image. Tested only if max_images is set.
     images_failure: LlmFailure | None = None
+    # Set only for a local LLM: Ollama, or one at a private address.
+    speed: LlmSpeed | None = None
+
+
+class LlmSpeed(Message):
+    """How fast an LLM reads a prompt."""
+
+    # As measured on a short prompt. A long one is read more slowly.
+    tokens_per_second: float = 0.0
+    # The size that the LLM reads in about a minute, from 4 KiB to 24 KiB.
+    recommended_max_prompt_bytes: int = 0
+    # Both in words, with the time that the current size takes.
+    advice: str = ""
+    # The LLM responded, but is too slow to test a whole answer, tools and images within this call.
+    checks_skipped: bool = False
 
 
 class LlmFailure(Message):

@@ -76,7 +76,7 @@ type LlmServiceClient interface {
 	GetLlm(context.Context, *v1.GetLlmRequest) (*v1.GetLlmResponse, error)
 	// Connects an LLM, or replaces the connected one, without calling it. The next question on any
 	// node uses it. Errors: INVALID_ARGUMENT (LLM_INVALID, LLM_KEY_REQUIRED), FAILED_PRECONDITION
-	// (TENANT_LLM_FORBIDDEN).
+	// (TENANT_LLM_FORBIDDEN, UPGRADE_UNFINISHED).
 	SetLlm(context.Context, *v1.SetLlmRequest) (*v1.SetLlmResponse, error)
 	// Asks an LLM for a short answer and a tool call, and stores nothing. A failure of the LLM is
 	// reported in the response. Errors: those of SetLlm; NOT_FOUND (LLM_NOT_FOUND).
@@ -97,7 +97,7 @@ type LlmServiceHandler interface {
 	GetLlm(context.Context, *v1.GetLlmRequest) (*v1.GetLlmResponse, error)
 	// Connects an LLM, or replaces the connected one, without calling it. The next question on any
 	// node uses it. Errors: INVALID_ARGUMENT (LLM_INVALID, LLM_KEY_REQUIRED), FAILED_PRECONDITION
-	// (TENANT_LLM_FORBIDDEN).
+	// (TENANT_LLM_FORBIDDEN, UPGRADE_UNFINISHED).
 	SetLlm(context.Context, *v1.SetLlmRequest) (*v1.SetLlmResponse, error)
 	// Asks an LLM for a short answer and a tool call, and stores nothing. A failure of the LLM is
 	// reported in the response. Errors: those of SetLlm; NOT_FOUND (LLM_NOT_FOUND).

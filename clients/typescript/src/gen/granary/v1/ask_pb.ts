@@ -151,7 +151,8 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
 
   /**
    * With conversation_id only: the answer continues if the caller disconnects, for up to 15 minutes from
-   * the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+   * the question, or twice answers.timeout if that is longer.
+   * WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
    * only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
    *
    * @generated from field: bool background = 1170;
@@ -189,8 +190,8 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
   steps: boolean;
 
   /**
-   * Sends a message with only queries after each search. Otherwise the stream may be silent until the
-   * LLM starts to answer, because found waits for a possible second search.
+   * Sends a message with only queries after each search, and every 10 seconds of a call of the LLM.
+   * Otherwise the stream may be silent for minutes, because found waits for the first citation.
    *
    * @generated from field: bool progress = 12;
    */

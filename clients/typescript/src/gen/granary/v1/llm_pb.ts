@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/llm.proto.
  */
 export const file_granary_v1_llm: GenFile = /*@__PURE__*/
-  fileDesc("ChRncmFuYXJ5L3YxL2xsbS5wcm90bxIKZ3JhbmFyeS52MSLWAQoDTGxtEhAKCHByb3ZpZGVyGAEgASgJEgsKA3VybBgCIAEoCRINCgVtb2RlbBgDIAEoCRISCgptYXhfdG9rZW5zGAQgASgFEhgKEG1heF9wcm9tcHRfYnl0ZXMYBSABKAUSGAoQcmVhc29uaW5nX2VmZm9ydBgGIAEoCRITCgtoYXNfYXBpX2tleRgHIAEoCBIvCgt1cGRhdGVfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoKbWF4X2ltYWdlcximBCABKAUiDwoNR2V0TGxtUmVxdWVzdCJZCg5HZXRMbG1SZXNwb25zZRIcCgNsbG0YASABKAsyDy5ncmFuYXJ5LnYxLkxsbRIWCg5zZXJ2ZXJfaGFzX2xsbRgCIAEoCBIRCglmb3JiaWRkZW4YAyABKAgiaAoNU2V0TGxtUmVxdWVzdBIcCgNsbG0YASABKAsyDy5ncmFuYXJ5LnYxLkxsbRIZCgdhcGlfa2V5GAIgASgJQgOAAQFIAIgBARISCgpyZXF1ZXN0X2lkGAMgASgJQgoKCF9hcGlfa2V5Ii4KDlNldExsbVJlc3BvbnNlEhwKA2xsbRgBIAEoCzIPLmdyYW5hcnkudjEuTGxtIlUKDlRlc3RMbG1SZXF1ZXN0EhwKA2xsbRgBIAEoCzIPLmdyYW5hcnkudjEuTGxtEhkKB2FwaV9rZXkYAiABKAlCA4ABAUgAiAEBQgoKCF9hcGlfa2V5IpoBCg9UZXN0TGxtUmVzcG9uc2USJwoHZmFpbHVyZRgBIAEoCzIWLmdyYW5hcnkudjEuTGxtRmFpbHVyZRItCg10b29sc19mYWlsdXJlGAIgASgLMhYuZ3JhbmFyeS52MS5MbG1GYWlsdXJlEi8KDmltYWdlc19mYWlsdXJlGKYEIAEoCzIWLmdyYW5hcnkudjEuTGxtRmFpbHVyZSJgCgpMbG1GYWlsdXJlEg4KBnJlYXNvbhgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhcKD3Byb3ZpZGVyX3N0YXR1cxgDIAEoBRIYChBwcm92aWRlcl9tZXNzYWdlGAQgASgJIiYKEERlbGV0ZUxsbVJlcXVlc3QSEgoKcmVxdWVzdF9pZBgBIAEoCTKpAgoKTGxtU2VydmljZRJECgZHZXRMbG0SGS5ncmFuYXJ5LnYxLkdldExsbVJlcXVlc3QaGi5ncmFuYXJ5LnYxLkdldExsbVJlc3BvbnNlIgOQAgESRAoGU2V0TGxtEhkuZ3JhbmFyeS52MS5TZXRMbG1SZXF1ZXN0GhouZ3JhbmFyeS52MS5TZXRMbG1SZXNwb25zZSIDkAICEkcKB1Rlc3RMbG0SGi5ncmFuYXJ5LnYxLlRlc3RMbG1SZXF1ZXN0GhsuZ3JhbmFyeS52MS5UZXN0TGxtUmVzcG9uc2UiA5ACAhJGCglEZWxldGVMbG0SHC5ncmFuYXJ5LnYxLkRlbGV0ZUxsbVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_empty, file_google_protobuf_timestamp]);
+  fileDesc("ChRncmFuYXJ5L3YxL2xsbS5wcm90bxIKZ3JhbmFyeS52MSLWAQoDTGxtEhAKCHByb3ZpZGVyGAEgASgJEgsKA3VybBgCIAEoCRINCgVtb2RlbBgDIAEoCRISCgptYXhfdG9rZW5zGAQgASgFEhgKEG1heF9wcm9tcHRfYnl0ZXMYBSABKAUSGAoQcmVhc29uaW5nX2VmZm9ydBgGIAEoCRITCgtoYXNfYXBpX2tleRgHIAEoCBIvCgt1cGRhdGVfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoKbWF4X2ltYWdlcximBCABKAUiDwoNR2V0TGxtUmVxdWVzdCJZCg5HZXRMbG1SZXNwb25zZRIcCgNsbG0YASABKAsyDy5ncmFuYXJ5LnYxLkxsbRIWCg5zZXJ2ZXJfaGFzX2xsbRgCIAEoCBIRCglmb3JiaWRkZW4YAyABKAgiaAoNU2V0TGxtUmVxdWVzdBIcCgNsbG0YASABKAsyDy5ncmFuYXJ5LnYxLkxsbRIZCgdhcGlfa2V5GAIgASgJQgOAAQFIAIgBARISCgpyZXF1ZXN0X2lkGAMgASgJQgoKCF9hcGlfa2V5Ii4KDlNldExsbVJlc3BvbnNlEhwKA2xsbRgBIAEoCzIPLmdyYW5hcnkudjEuTGxtIlUKDlRlc3RMbG1SZXF1ZXN0EhwKA2xsbRgBIAEoCzIPLmdyYW5hcnkudjEuTGxtEhkKB2FwaV9rZXkYAiABKAlCA4ABAUgAiAEBQgoKCF9hcGlfa2V5Ir8BCg9UZXN0TGxtUmVzcG9uc2USJwoHZmFpbHVyZRgBIAEoCzIWLmdyYW5hcnkudjEuTGxtRmFpbHVyZRItCg10b29sc19mYWlsdXJlGAIgASgLMhYuZ3JhbmFyeS52MS5MbG1GYWlsdXJlEi8KDmltYWdlc19mYWlsdXJlGKYEIAEoCzIWLmdyYW5hcnkudjEuTGxtRmFpbHVyZRIjCgVzcGVlZBgDIAEoCzIULmdyYW5hcnkudjEuTGxtU3BlZWQicwoITGxtU3BlZWQSGQoRdG9rZW5zX3Blcl9zZWNvbmQYASABKAESJAoccmVjb21tZW5kZWRfbWF4X3Byb21wdF9ieXRlcxgCIAEoBRIOCgZhZHZpY2UYAyABKAkSFgoOY2hlY2tzX3NraXBwZWQYBCABKAgiYAoKTGxtRmFpbHVyZRIOCgZyZWFzb24YASABKAkSDwoHbWVzc2FnZRgCIAEoCRIXCg9wcm92aWRlcl9zdGF0dXMYAyABKAUSGAoQcHJvdmlkZXJfbWVzc2FnZRgEIAEoCSImChBEZWxldGVMbG1SZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkyqQIKCkxsbVNlcnZpY2USRAoGR2V0TGxtEhkuZ3JhbmFyeS52MS5HZXRMbG1SZXF1ZXN0GhouZ3JhbmFyeS52MS5HZXRMbG1SZXNwb25zZSIDkAIBEkQKBlNldExsbRIZLmdyYW5hcnkudjEuU2V0TGxtUmVxdWVzdBoaLmdyYW5hcnkudjEuU2V0TGxtUmVzcG9uc2UiA5ACAhJHCgdUZXN0TGxtEhouZ3JhbmFyeS52MS5UZXN0TGxtUmVxdWVzdBobLmdyYW5hcnkudjEuVGVzdExsbVJlc3BvbnNlIgOQAgISRgoJRGVsZXRlTGxtEhwuZ3JhbmFyeS52MS5EZWxldGVMbG1SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp]);
 
 /**
  * The settings of an LLM.
@@ -21,15 +21,15 @@ export const file_granary_v1_llm: GenFile = /*@__PURE__*/
  */
 export type Llm = Message<"granary.v1.Llm"> & {
   /**
-   * openai, for OpenAI and every compatible service, or ollama.
+   * openai, for OpenAI and every compatible service; anthropic, for the Messages API; or ollama.
    *
    * @generated from field: string provider = 1;
    */
   provider: string;
 
   /**
-   * The base URL, without /chat/completions. Default: the provider's usual one. It must pass the same
-   * address guard as the URL of a connector.
+   * The base URL, without /chat/completions or /messages. Default: the provider's usual one. It must
+   * pass the same address guard as the URL of a connector.
    *
    * @generated from field: string url = 2;
    */
@@ -43,7 +43,7 @@ export type Llm = Message<"granary.v1.Llm"> & {
   model: string;
 
   /**
-   * The longest answer, in tokens. Default: 2,048.
+   * The output tokens of each call, including thinking. Default: 2,048, for a model that thinks 16,384.
    *
    * @generated from field: int32 max_tokens = 4;
    */
@@ -251,6 +251,13 @@ export type TestLlmResponse = Message<"granary.v1.TestLlmResponse"> & {
    * @generated from field: granary.v1.LlmFailure images_failure = 550;
    */
   imagesFailure?: LlmFailure;
+
+  /**
+   * Set only for a local LLM: Ollama, or one at a private address.
+   *
+   * @generated from field: granary.v1.LlmSpeed speed = 3;
+   */
+  speed?: LlmSpeed;
 };
 
 /**
@@ -259,6 +266,48 @@ export type TestLlmResponse = Message<"granary.v1.TestLlmResponse"> & {
  */
 export const TestLlmResponseSchema: GenMessage<TestLlmResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_llm, 6);
+
+/**
+ * How fast an LLM reads a prompt.
+ *
+ * @generated from message granary.v1.LlmSpeed
+ */
+export type LlmSpeed = Message<"granary.v1.LlmSpeed"> & {
+  /**
+   * As measured on a short prompt. A long one is read more slowly.
+   *
+   * @generated from field: double tokens_per_second = 1;
+   */
+  tokensPerSecond: number;
+
+  /**
+   * The size that the LLM reads in about a minute, from 4 KiB to 24 KiB.
+   *
+   * @generated from field: int32 recommended_max_prompt_bytes = 2;
+   */
+  recommendedMaxPromptBytes: number;
+
+  /**
+   * Both in words, with the time that the current size takes.
+   *
+   * @generated from field: string advice = 3;
+   */
+  advice: string;
+
+  /**
+   * The LLM responded, but is too slow to test a whole answer, tools and images within this call.
+   *
+   * @generated from field: bool checks_skipped = 4;
+   */
+  checksSkipped: boolean;
+};
+
+/**
+ * Describes the message granary.v1.LlmSpeed.
+ * Use `create(LlmSpeedSchema)` to create a new message.
+ */
+export const LlmSpeedSchema: GenMessage<LlmSpeed> = /*@__PURE__*/
+  messageDesc(file_granary_v1_llm, 7);
 
 /**
  * A failed call of an LLM.
@@ -300,7 +349,7 @@ export type LlmFailure = Message<"granary.v1.LlmFailure"> & {
  * Use `create(LlmFailureSchema)` to create a new message.
  */
 export const LlmFailureSchema: GenMessage<LlmFailure> = /*@__PURE__*/
-  messageDesc(file_granary_v1_llm, 7);
+  messageDesc(file_granary_v1_llm, 8);
 
 /**
  * The request of DeleteLlm.
@@ -321,7 +370,7 @@ export type DeleteLlmRequest = Message<"granary.v1.DeleteLlmRequest"> & {
  * Use `create(DeleteLlmRequestSchema)` to create a new message.
  */
 export const DeleteLlmRequestSchema: GenMessage<DeleteLlmRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_llm, 8);
+  messageDesc(file_granary_v1_llm, 9);
 
 /**
  * The tenant's own LLM. It replaces the server's LLM for all of the tenant's answers.
@@ -342,7 +391,7 @@ export const LlmService: GenService<{
   /**
    * Connects an LLM, or replaces the connected one, without calling it. The next question on any
    * node uses it. Errors: INVALID_ARGUMENT (LLM_INVALID, LLM_KEY_REQUIRED), FAILED_PRECONDITION
-   * (TENANT_LLM_FORBIDDEN).
+   * (TENANT_LLM_FORBIDDEN, UPGRADE_UNFINISHED).
    *
    * @generated from rpc granary.v1.LlmService.SetLlm
    */

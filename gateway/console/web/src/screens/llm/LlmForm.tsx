@@ -10,25 +10,18 @@ const { getLlm, setLlm, testLlm } = LlmService.method;
 
 const providers = [
   { value: "openai", label: "OpenAI, or a compatible service", url: "https://api.openai.com/v1", model: "gpt-6-luna" },
+  { value: "anthropic", label: "Anthropic Claude", url: "https://api.anthropic.com/v1", model: "claude-sonnet-5-5" },
   { value: "ollama", label: "Ollama", url: "http://localhost:11434/v1", model: "llama3.1" },
 ];
 
 /** Services that the provider "openai" reaches through their compatible API. */
 const compatible = [
   {
-    value: "anthropic",
-    label: "Anthropic Claude",
-    url: "https://api.anthropic.com/v1",
-    model: "claude-sonnet-5-5",
-    limits:
-      "Anthropic offers this API for trying Claude out. It caches no prompts, so each step of a research pays for all earlier ones, and it ignores the reasoning effort.",
-  },
-  {
     value: "gemini",
     label: "Google Gemini",
     url: "https://generativelanguage.googleapis.com/v1beta/openai",
     model: "gemini-3.7-flash",
-    limits: "Google offers this API as a beta. Thinking counts as output, so raise Max tokens if answers are cut off.",
+    limits: "Google offers this API as a beta.",
   },
 ];
 
@@ -121,6 +114,7 @@ export function LlmForm({ stored }: { stored?: Llm }): ReactNode {
           />
           <ErrorAlert error={save.error ?? test.error} />
           {test.data && <TestResult result={test.data} />}
+          {test.data?.speed && <Text size="sm">{test.data.speed.advice}</Text>}
           <Group gap="sm">
             <Button type="submit" loading={save.isPending}>
               Save
@@ -175,9 +169,13 @@ function Limits({ stored }: { stored?: Llm }): ReactNode {
   );
 }
 
-function TestResult({ result: { failure, toolsFailure, imagesFailure } }: { result: TestLlmResponse }): ReactNode {
+function TestResult({ result }: { result: TestLlmResponse }): ReactNode {
+  const { failure, toolsFailure, imagesFailure, speed } = result;
   if (failure) {
     return <Failure color="red" title="The LLM did not answer" failure={failure} />;
+  }
+  if (speed?.checksSkipped) {
+    return <Alert color="yellow">The LLM responded, but is too slow to test a whole answer, tools and images.</Alert>;
   }
   if (toolsFailure || imagesFailure) {
     return (
@@ -195,6 +193,7 @@ function TestResult({ result: { failure, toolsFailure, imagesFailure } }: { resu
 }
 
 function Failure({ color, title, failure }: { color: string; title: string; failure: LlmFailure }): ReactNode {
+  const status = failure.providerStatus > 0 ? ` with status ${failure.providerStatus}` : "";
   return (
     <Alert color={color}>
       <Text size="sm" fw={600}>
@@ -203,9 +202,9 @@ function Failure({ color, title, failure }: { color: string; title: string; fail
       <Text size="sm" className="written">
         {failure.message}
       </Text>
-      {failure.providerStatus > 0 && (
+      {(status || failure.providerMessage) && (
         <Text size="sm" mt="xs" className="written">
-          The provider replied with status {failure.providerStatus}: {failure.providerMessage || "no message"}
+          The provider replied{status}: {failure.providerMessage || "no message"}
         </Text>
       )}
     </Alert>
