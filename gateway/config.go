@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/service/answers"
 	"granary.dev/granary/gateway/service/content"
 	"granary.dev/granary/gateway/service/members"
 	"granary.dev/granary/gateway/service/operator"
@@ -121,7 +122,7 @@ type TenantAPI struct {
 	// Answers is the server's LLM, which answers for tenants without their own; nil: none is configured.
 	Answers *answering.LLM
 	// TenantLLMs calls the LLMs of tenants; nil: the operator forbids them.
-	TenantLLMs search.TenantLLMs
+	TenantLLMs answers.TenantLLMs
 	// AnswersAtOnce limits a tenant's concurrent answers; 0: no limit.
 	AnswersAtOnce int
 	// OnConsumption receives the answers that tenants are billed for. It may be nil.

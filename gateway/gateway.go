@@ -22,6 +22,7 @@ import (
 	"granary.dev/granary/gateway/reference"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/service/answers"
 	"granary.dev/granary/gateway/service/apps"
 	"granary.dev/granary/gateway/service/content"
 	"granary.dev/granary/gateway/service/members"
@@ -152,8 +153,10 @@ func (g *Gateway) apiServer() *connect.Server {
 		BaseURL:  func(ctx context.Context) string { return inprocess.BaseURL(g.cfg.PublicURL, requestOf(ctx)) },
 	})
 	content.Register(s, g.backend, g.cfg.ConnectorTypes, g.cfg.Importer)
-	search.Register(s, g.backend, search.Config{
-		MultiSearcher: g.cfg.MultiSearcher,
+
+	searcher := search.Searcher{Backend: g.backend, Multi: g.cfg.MultiSearcher}
+	answerer := answers.Register(s, g.backend, answers.Config{
+		Searcher:      searcher,
 		Answers:       g.cfg.Answers,
 		TenantLLMs:    g.cfg.TenantLLMs,
 		AnswersAtOnce: g.cfg.AnswersAtOnce,
@@ -161,6 +164,8 @@ func (g *Gateway) apiServer() *connect.Server {
 		Conversations: g.cfg.Conversations,
 		Lifetime:      g.base,
 	})
+	search.Register(s, searcher, answerer)
+
 	transfer.Register(s, g.backend)
 	s.SetUnknownHandler(g.unknownMethod)
 	return s

@@ -34,7 +34,7 @@ const (
 	breakerPause = 15 * time.Second
 )
 
-// Tenants implements [search.TenantLLMs]. Each tenant has its own client, and with it its own circuit breaker and retry
+// Tenants implements [answers.TenantLLMs]. Each tenant has its own client, and with it its own circuit breaker and retry
 // budget. It is safe for concurrent use.
 type Tenants struct {
 	server   llm.Config
@@ -95,7 +95,7 @@ func (t *Tenants) configOf(own *v1.Llm, key string) llm.Config {
 	}
 }
 
-// Normalize implements [search.TenantLLMs].
+// Normalize implements [answers.TenantLLMs].
 func (t *Tenants) Normalize(own *v1.Llm) error {
 	url, err := t.configOf(own, "").URL()
 	if err != nil {
@@ -113,7 +113,7 @@ func invalidError(why string) *apierror.Error {
 	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonLLMInvalid, "The LLM cannot be used: %s.", why)
 }
 
-// Answerer implements [search.TenantLLMs].
+// Answerer implements [answers.TenantLLMs].
 func (t *Tenants) Answerer(tenant string, own *nodev1.TenantLlm) (*answering.LLM, error) {
 	c, err := t.client(tenant, own)
 	if err != nil {
@@ -162,7 +162,7 @@ func (t *Tenants) client(tenant string, own *nodev1.TenantLlm) (*tenantClient, e
 	return c, nil
 }
 
-// Test implements [search.TenantLLMs]. It uses a client of its own, which no circuit breaker stops.
+// Test implements [answers.TenantLLMs]. It uses a client of its own, which no circuit breaker stops.
 func (t *Tenants) Test(ctx context.Context, own *nodev1.TenantLlm) (*v1.TestLlmResponse, error) {
 	model, err := llm.New(t.configOf(own.GetSettings(), own.GetApiKey()))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/answerer"
 	"granary.dev/granary/gateway/answering"
-	"granary.dev/granary/gateway/service/search"
+	"granary.dev/granary/gateway/service/answers"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -182,7 +182,7 @@ func (n *Node) newAnswers() *answering.LLM {
 }
 
 // tenantLLMs returns the clients of tenants' own LLMs, or nil if the operator forbids them.
-func (n *Node) tenantLLMs() search.TenantLLMs {
+func (n *Node) tenantLLMs() answers.TenantLLMs {
 	if n.llms.tenants == nil {
 		return nil
 	}

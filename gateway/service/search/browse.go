@@ -17,13 +17,13 @@ import (
 const facetHits = 100
 
 // Suggest implements the service.
-func (s searches) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.SuggestResponse, error) {
+func (s Searcher) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.SuggestResponse, error) {
 	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetSuggestions,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Suggest{Suggest: req}})
 }
 
 // ListFacets implements the service.
-func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
+func (s Searcher) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
 	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 }
 
 // countMatches returns the facets of a query's results page.
-func (s searches) countMatches(
+func (s Searcher) countMatches(
 	ctx context.Context,
 	id string,
 	req *v1.ListFacetsRequest,

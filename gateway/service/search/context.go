@@ -16,7 +16,7 @@ import (
 
 // searchWithContext serves a search that sets context_bytes. The knowledge bases return the neighbours of their hits,
 // and the same rules as for an answer choose among them.
-func (s searches) searchWithContext(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+func (s Searcher) searchWithContext(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	isPaged := req.GetPageSize() > 0 || req.GetPageToken() != "" || isResultsPage(req)
 	if isPaged || req.GetNeighbours() > 0 {
 		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "context_bytes",

@@ -1,2 +1,2 @@
-// Package search implements the RPCs that search, answer questions, take feedback and evaluate search quality.
+// Package search implements the RPCs that search, take feedback and evaluate search quality.
 package search

@@ -2,19 +2,16 @@ package search
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // GiveFeedback implements the service.
@@ -27,7 +24,7 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	// The turn is checked first, so that a refusal records nothing.
 	var shared chathistory.Turn
 	if req.GetShareAnswer() != nil {
-		if shared, err = conversations(s).findAnsweredTurn(ctx, req.GetShareAnswer()); err != nil {
+		if shared, err = s.answers.FindAnsweredTurn(ctx, req.GetShareAnswer()); err != nil {
 			return nil, err
 		}
 	}
@@ -41,35 +38,12 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	given.Query, given.Comment = req.GetFeedback().GetQuery(), req.GetFeedback().GetComment()
 
 	if shared != "" {
-		retention, err := s.retention(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if err := s.history(ctx).Share(ctx, shared, id, given.GetId(), retention); err != nil {
+		if err := s.answers.Share(ctx, shared, id, given.GetId()); err != nil {
 			return nil, err
 		}
 		given.AnswerShared = true
 	}
 	return &v1.GiveFeedbackResponse{Feedback: given}, nil
-}
-
-// findAnsweredTurn returns one of the caller's turns, if they may read its answer. One in progress is refused, since
-// nobody can consent to text that is yet to be written.
-func (s conversations) findAnsweredTurn(ctx context.Context, name turnName) (chathistory.Turn, error) {
-	key, err := s.findTurn(ctx, name)
-	if err != nil {
-		return "", err
-	}
-
-	turn, err := s.readTurn(ctx, key)
-	if err != nil {
-		return "", err
-	}
-	if turn.GetAnswer() == nil || turn.GetInProgress() {
-		return "", apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
-			"The answer cannot be shared, because it is not saved in your conversations. Send the feedback without it.")
-	}
-	return key, nil
 }
 
 // ListFeedback implements the service.
@@ -79,7 +53,7 @@ func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest)
 		return nil, err
 	}
 	page, err := s.listFeedback(ctx, id, req)
-	if err != nil || len(page.GetFeedback()) == 0 || s.cfg.Conversations == nil {
+	if err != nil || len(page.GetFeedback()) == 0 {
 		return page, err
 	}
 
@@ -87,7 +61,7 @@ func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest)
 	for _, f := range page.GetFeedback() {
 		ids = append(ids, f.GetId())
 	}
-	shared, err := s.history(ctx).FilterShared(ctx, id, ids)
+	shared, err := s.answers.FilterShared(ctx, id, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -98,13 +72,13 @@ func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest)
 	return page, nil
 }
 
-func (b *base) listFeedback(
+func (s Searcher) listFeedback(
 	ctx context.Context,
 	id string,
 	req *v1.ListFeedbackRequest,
 ) (*v1.ListFeedbackResponse, error) {
 	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}
-	reply, err := b.AskKnowledgeBase(ctx, id, call, "")
+	reply, err := s.AskKnowledgeBase(ctx, id, call, "")
 	return rpc.Result(reply.GetFeedbackList(), err)
 }
 
@@ -123,7 +97,7 @@ func (s qualities) GetSharedAnswer(
 		return nil, err
 	}
 
-	data, err := s.readSharedAnswer(ctx, id, req.GetFeedbackId())
+	data, err := s.answers.SharedAnswer(ctx, id, req.GetFeedbackId())
 	if err != nil {
 		return nil, err
 	}
@@ -143,28 +117,4 @@ func (s qualities) GetSharedAnswer(
 		Hits:       answer.GetFound().GetHits(),
 		Outcome:    answer.GetEnd().GetOutcome(),
 	}, nil
-}
-
-// readSharedAnswer returns a shared answer as JSON, or "" if there is none whose sources the caller may read.
-func (s qualities) readSharedAnswer(ctx context.Context, knowledgeBase, feedbackID string) (string, error) {
-	if s.cfg.Conversations == nil {
-		return "", nil
-	}
-	data, err := s.history(ctx).SharedAnswer(ctx, knowledgeBase, feedbackID)
-	if data == "" || err != nil {
-		return "", err
-	}
-
-	stored := make([]storedTurn, 1)
-	if err := json.Unmarshal([]byte(data), &stored[0]); err != nil {
-		return "", err
-	}
-
-	// A source may be in another knowledge base, in which it is enough to be a viewer.
-	reader := *caller.FromContext(ctx)
-	reader.AsProcedure = granaryv1connect.DocumentServiceGetDocumentProcedure
-	if err := answers(s).dropUnreadableAnswers(caller.WithCall(ctx, &reader), stored, nil); err != nil {
-		return "", err
-	}
-	return stored[0].Answer, nil
 }

@@ -11,7 +11,7 @@ import (
 
 // searchForFields serves a search that names the fields of its hits. Usually the knowledge base selects them, and
 // so saves the work for the others.
-func (s searches) searchForFields(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+func (s Searcher) searchForFields(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	names := req.GetFields()
 	selection, err := hitfields.Parse(names)
 	if err != nil {

@@ -2,8 +2,6 @@ package search
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"sync"
 
 	"connectrpc.com/connect/v2"
@@ -30,49 +28,18 @@ type askFunc = func(ctx context.Context, id string, call *nodev1.KnowledgeBaseCa
 // multiSearch is one of the methods of [MultiSearcher].
 type multiSearch func(MultiSearcher, context.Context, *v1.SearchRequest, askFunc) (*v1.SearchResponse, error)
 
-// normalizeTargets completes the names of a search's knowledge bases, and returns the id of the first.
-func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
-	switch {
-	case len(req.GetKnowledgeBases()) == 0:
-		first, req.KnowledgeBase, err = rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
-		return first, err
-	case req.GetKnowledgeBase() != "":
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "knowledge_bases",
-			"Set either knowledge_base or knowledge_bases, not both.")
-	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
-		return "", rpc.Invalid(
-			apierror.ReasonRequestInvalid,
-			"knowledge_bases",
-			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.",
-		)
-	}
-	var ids []string
-	for i, t := range req.GetKnowledgeBases() {
-		field := fmt.Sprintf("knowledge_bases[%d].knowledge_base", i)
-		id, full, err := rpc.ParseKnowledgeBase(field, t.GetKnowledgeBase())
-		if err != nil {
-			return "", err
-		}
-		if slices.Contains(ids, id) {
-			return "", rpc.Invalid(apierror.ReasonRequestInvalid, field, "The knowledge base %q is listed twice.", id)
-		}
-		ids, t.KnowledgeBase = append(ids, id), full
-	}
-	return ids[0], nil
-}
-
 // usesNewRanking reports whether a search has settings that a node of the previous release would ignore.
 func usesNewRanking(req *v1.SearchRequest) bool {
 	return req.GetRetrieval().GetMaxPerDocument() > 0 || req.GetRetrieval().GetRecencyWeight() > 0
 }
 
 // searchMany hands a search to the [MultiSearcher].
-func (s searches) searchMany(
+func (s Searcher) searchMany(
 	ctx context.Context,
 	coordinate multiSearch,
 	req *v1.SearchRequest,
 ) (*v1.SearchResponse, error) {
-	if s.cfg.MultiSearcher == nil {
+	if s.Multi == nil {
 		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
 			"This server cannot page a search, or search several knowledge bases.")
 	}
@@ -83,7 +50,7 @@ func (s searches) searchMany(
 	shared, original := caller.FromContext(ctx), *caller.FromContext(ctx)
 	shared.FailedTargets = make(map[string]*apierror.Error)
 	return coordinate(
-		s.cfg.MultiSearcher,
+		s.Multi,
 		fair.WithTenant(ctx, original.Principal.Tenant), // for the reranker's queue
 		req,
 		func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {

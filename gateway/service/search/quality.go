@@ -9,7 +9,10 @@ import (
 )
 
 // qualities serves granary.v1.QualityService.
-type qualities struct{ *base }
+type qualities struct {
+	Searcher
+	answers Answers
+}
 
 // GetAnalytics implements the service.
 func (s qualities) GetAnalytics(ctx context.Context, req *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error) {

@@ -87,7 +87,7 @@ func (s qualities) tryAnswer(
 		Trial:         true,
 		RepeatFound:   true,
 	}
-	err = answers(s).ask(ctx, ask, func(m *v1.AskResponse) error {
+	err = s.answers.Ask(ctx, ask, func(m *v1.AskResponse) error {
 		text += m.GetStatement().GetText()
 		for _, c := range m.GetStatement().GetCitations() {
 			cited = append(cited, path.Base(c.GetDocument()))

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -13,24 +14,43 @@ import (
 )
 
 // searches serves granary.v1.SearchService.
-type searches struct{ *base }
+type searches struct {
+	Searcher
+	answers Answers
+}
+
+// Searcher searches as the caller of a context, for the RPCs of this package and for answers.
+type Searcher struct {
+	*service.Backend
+	Multi MultiSearcher // may be nil
+}
 
 // Search implements the service.
-func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+func (s Searcher) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	if len(req.GetFields()) > 0 {
 		return s.searchForFields(ctx, req)
 	}
 	return s.searchOrAssemble(ctx, req)
 }
 
-func (s searches) searchOrAssemble(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+func (s Searcher) searchOrAssemble(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	if req.GetContextBytes() > 0 {
 		return s.searchWithContext(ctx, req)
 	}
 	return s.search(ctx, MultiSearcher.Search, req)
 }
 
-func (s searches) search(
+// SearchQuestion returns the hits of a question with their neighbours, see [MultiSearcher.SearchForAnswer].
+func (s Searcher) SearchQuestion(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	return s.search(ctx, MultiSearcher.SearchForAnswer, req)
+}
+
+// SearchDerived does the same for a further query, with the settings of the first knowledge base.
+func (s Searcher) SearchDerived(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	return s.search(ctx, MultiSearcher.Search, req)
+}
+
+func (s Searcher) search(
 	ctx context.Context,
 	coordinate multiSearch,
 	req *v1.SearchRequest,
@@ -40,7 +60,7 @@ func (s searches) search(
 		return nil, err
 	}
 
-	id, err := normalizeTargets(req)
+	id, err := rpc.NormalizeTargets(req)
 	switch {
 	case err != nil:
 		return nil, err
@@ -87,7 +107,7 @@ func isResultsPage(req *v1.SearchRequest) bool {
 
 // countSearch charges a search to the rate limits. A keystroke costs no API call, so it does not get the reranker,
 // which has no limit of its own.
-func (s searches) countSearch(ctx context.Context, req *v1.SearchRequest) error {
+func (s Searcher) countSearch(ctx context.Context, req *v1.SearchRequest) error {
 	keystroke, err := s.Auth.CountSearch(ctx, req)
 	if keystroke {
 		req.Retrieval = cmp.Or(req.GetRetrieval(), &v1.RetrievalConfig{})
@@ -98,7 +118,7 @@ func (s searches) countSearch(ctx context.Context, req *v1.SearchRequest) error 
 }
 
 // ExplainSearch implements the service.
-func (s searches) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
+func (s Searcher) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
 	req.Explain, req.Neighbours, req.ContextBytes = true, 0, 0
 	found, err := s.Search(ctx, req)
 	if err != nil {

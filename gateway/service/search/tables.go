@@ -15,7 +15,7 @@ func (s searches) ListTables(ctx context.Context, req *v1.ListTablesRequest) (*v
 	if err := checkMayQueryTables(ctx); err != nil {
 		return nil, err
 	}
-	return s.listTables(ctx, &nodev1.ListTables{Request: req})
+	return s.FindTables(ctx, &nodev1.ListTables{Request: req})
 }
 
 // QueryTables implements the service.
@@ -23,7 +23,7 @@ func (s searches) QueryTables(ctx context.Context, req *v1.QueryTablesRequest) (
 	if err := checkMayQueryTables(ctx); err != nil {
 		return nil, err
 	}
-	return s.queryTables(ctx, req)
+	return s.RunSQL(ctx, req)
 }
 
 // checkMayQueryTables denies public keys, and scoped tokens that were not trusted with research. A query costs as much
@@ -36,39 +36,14 @@ func checkMayQueryTables(ctx context.Context) error {
 	return nil
 }
 
-func (b *base) listTables(ctx context.Context, call *nodev1.ListTables) (*v1.ListTablesResponse, error) {
-	return service.Forward(ctx, b.Backend, call.GetRequest(), "", (*nodev1.KnowledgeBaseReply).GetTables,
+// FindTables lists tables also for a caller who may query them only through an answer.
+func (s Searcher) FindTables(ctx context.Context, call *nodev1.ListTables) (*v1.ListTablesResponse, error) {
+	return service.Forward(ctx, s.Backend, call.GetRequest(), "", (*nodev1.KnowledgeBaseReply).GetTables,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTables{ListTables: call}})
 }
 
-func (b *base) queryTables(ctx context.Context, req *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error) {
-	return service.Forward(ctx, b.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTableResult,
+// RunSQL queries tables, also for such a caller.
+func (s Searcher) RunSQL(ctx context.Context, req *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTableResult,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_QueryTables{QueryTables: req}})
-}
-
-// ListTables implements tools.Tables.
-func (a toolAPI) ListTables(ctx context.Context, req *v1.ListTablesRequest) (*v1.ListTablesResponse, error) {
-	return a.FindTables(ctx, req, "", nil)
-}
-
-// FindTables implements evidence.API.
-func (a toolAPI) FindTables(
-	ctx context.Context,
-	req *v1.ListTablesRequest,
-	question string,
-	documentIDs []string,
-) (*v1.ListTablesResponse, error) {
-	if err := a.Validate(req); err != nil {
-		return nil, err
-	}
-	call := &nodev1.ListTables{Request: req, Question: question, DocumentIds: documentIDs}
-	return a.listTables(actingAs(ctx, a.asUser), call)
-}
-
-// QueryTables implements tools.Tables.
-func (a toolAPI) QueryTables(ctx context.Context, req *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error) {
-	if err := a.Validate(req); err != nil {
-		return nil, err
-	}
-	return a.queryTables(actingAs(ctx, a.asUser), req)
 }

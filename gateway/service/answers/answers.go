@@ -1,4 +1,4 @@
-package search
+package answers
 
 import (
 	"context"
@@ -31,7 +31,7 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 
 // ask admits a question, and answers it.
 func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
-	id, err := normalizeTargets(&v1.SearchRequest{
+	id, err := rpc.NormalizeTargets(&v1.SearchRequest{
 		KnowledgeBase:  req.GetKnowledgeBase(),
 		KnowledgeBases: req.GetKnowledgeBases(),
 	})

@@ -1,4 +1,4 @@
-package search
+package answers
 
 import (
 	"context"
@@ -30,17 +30,17 @@ func (a toolAPI) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchR
 	if err := a.Validate(req); err != nil {
 		return nil, err
 	}
-	return searches{a.base}.Search(actingAs(ctx, a.asUser), req)
+	return a.cfg.Searcher.Search(actingAs(ctx, a.asUser), req)
 }
 
 // SearchQuestion implements answering.Backend.
 func (a toolAPI) SearchQuestion(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
-	return searches{a.base}.search(ctx, MultiSearcher.SearchForAnswer, req)
+	return a.cfg.Searcher.SearchQuestion(ctx, req)
 }
 
 // SearchDerived implements answering.Backend.
 func (a toolAPI) SearchDerived(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
-	return searches{a.base}.search(ctx, MultiSearcher.Search, req)
+	return a.cfg.Searcher.SearchDerived(ctx, req)
 }
 
 // AdmitStep implements answering.Backend.
@@ -54,7 +54,7 @@ func (a toolAPI) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1
 	if err := a.Validate(req); err != nil {
 		return nil, err
 	}
-	return searches{a.base}.ListFacets(actingAs(ctx, a.asUser), req)
+	return a.cfg.Searcher.ListFacets(actingAs(ctx, a.asUser), req)
 }
 
 // GetDocument implements tools.Documents.
@@ -104,4 +104,31 @@ func (a toolAPI) askOwner(
 		return nil, err
 	}
 	return a.AskKnowledgeBase(actingAs(ctx, a.asUser), owner, call, "")
+}
+
+// ListTables implements tools.Tables.
+func (a toolAPI) ListTables(ctx context.Context, req *v1.ListTablesRequest) (*v1.ListTablesResponse, error) {
+	return a.FindTables(ctx, req, "", nil)
+}
+
+// FindTables implements evidence.API.
+func (a toolAPI) FindTables(
+	ctx context.Context,
+	req *v1.ListTablesRequest,
+	question string,
+	documentIDs []string,
+) (*v1.ListTablesResponse, error) {
+	if err := a.Validate(req); err != nil {
+		return nil, err
+	}
+	call := &nodev1.ListTables{Request: req, Question: question, DocumentIds: documentIDs}
+	return a.cfg.Searcher.FindTables(actingAs(ctx, a.asUser), call)
+}
+
+// QueryTables implements tools.Tables.
+func (a toolAPI) QueryTables(ctx context.Context, req *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error) {
+	if err := a.Validate(req); err != nil {
+		return nil, err
+	}
+	return a.cfg.Searcher.RunSQL(actingAs(ctx, a.asUser), req)
 }

@@ -1,4 +1,4 @@
-package search
+package answers
 
 import (
 	"context"
@@ -106,7 +106,7 @@ func (s answers) listDocuments(
 	knowledgeBase, filter string,
 	asUser *v1.EndUser,
 ) (*v1.ListFacetsResponse, error) {
-	return searches(s).ListFacets(actingAs(ctx, asUser), &v1.ListFacetsRequest{
+	return s.cfg.Searcher.ListFacets(actingAs(ctx, asUser), &v1.ListFacetsRequest{
 		KnowledgeBase: knowledgeBase,
 		Fields:        []string{"type"},
 		Filter:        filter,
