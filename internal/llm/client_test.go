@@ -8,14 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
+	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-type handler = func(http.ResponseWriter, *http.Request, llmtest.Request)
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newTestClient returns a client whose requests go to serve, and never to the network.
-func newTestClient(t *testing.T, config Config, serve handler) (*Client, *llmtest.Transport) {
+func newTestClient(t *testing.T, config Config, serve llmtest.Handler) (*Client, *llmtest.Transport) {
 	t.Helper()
 	transport := &llmtest.Transport{Serve: serve}
 
@@ -43,7 +46,7 @@ func mustComplete(t *testing.T, c *Client, req Request) Reply {
 	return reply
 }
 
-func streamOf(events ...string) handler {
+func streamOf(events ...string) llmtest.Handler {
 	return func(w http.ResponseWriter, _ *http.Request, _ llmtest.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		for _, e := range events {
@@ -67,4 +70,45 @@ func sentValues(t *testing.T, s *llmtest.Transport, field string) string {
 		values = append(values, decodeObject(t, q.Body)[field])
 	}
 	return fmt.Sprint(values)
+}
+
+// clientOf returns a client of a server, with a circuit breaker.
+func clientOf(t *testing.T, s *llmtest.Server, change ...func(*Config)) *Client {
+	t.Helper()
+	config := Config{
+		Provider:        OpenAI,
+		BaseURL:         s.URL,
+		Model:           "small",
+		APIKey:          service.Secret(llmtest.Key),
+		Breakers:        breaker.New(breaker.Config{}),
+		FirstRetryDelay: time.Microsecond,
+	}
+	t.Cleanup(config.Breakers.Close)
+	for _, f := range change {
+		f(&config)
+	}
+
+	c, err := New(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// callAndReturn has the model call a tool, and sends it the result.
+func callAndReturn(t *testing.T, c *Client, used *Usage) {
+	t.Helper()
+	req := Request{Messages: question.Messages, Tools: []Tool{{Name: "query"}}, Usage: used}
+
+	reply := mustComplete(t, c, req)
+	if len(reply.ToolCalls) != 1 {
+		t.Fatalf("calls: %+v", reply.ToolCalls)
+	}
+
+	req.Messages = append(req.Messages,
+		Message{Role: "assistant", ToolCalls: reply.ToolCalls, Reasoning: reply.Reasoning},
+		Message{Role: "tool", ToolCallID: reply.ToolCalls[0].ID, Content: "fact 0"},
+	)
+	mustComplete(t, c, req)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // thinkFor answers after so many tokens of hidden thought, if the limit allows.
-func thinkFor(tokens int) handler {
+func thinkFor(tokens int) llmtest.Handler {
 	return func(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
 		text, finish := "At 8.", "stop"
 		if q.MaxTokens <= tokens {

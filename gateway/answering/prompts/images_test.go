@@ -1,9 +1,7 @@
 package prompts
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,7 +15,6 @@ import (
 	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/vision"
 )
 
 // testImage returns a PNG, which tests recognize by its width.
@@ -172,18 +169,6 @@ func TestK8_UnreportedUsageCountsPixelsAndNotBase64(t *testing.T) {
 	text := len(s.Requests()[0].Prompt()) / 4
 	if extra := int(q.Usage.Input) - text; err != nil || extra < 200 || extra > 400 {
 		t.Errorf("%d tokens beyond the text for 200 patches, %v", extra, err)
-	}
-}
-
-func TestK8_TheResponsesAPIGetsImages(t *testing.T) {
-	var s responsesServer
-	w := s.start(t, toolsNeedResponses, func(w http.ResponseWriter, _ int) { streamResponse(w, "A chart.") })
-
-	got, err := vision.Describe(t.Context(), w.model, vision.Picture{Image: testImage(10)}, nil)
-	want := `{"detail":"auto","image_url":"data:image/png;base64,` +
-		base64.StdEncoding.EncodeToString(llmtest.PNG(10)) + `","type":"input_image"}`
-	if err != nil || got != "A chart." || !bytes.Contains(s.bodies[0], []byte(want)) {
-		t.Errorf("%q, %v: %s", got, err, s.bodies)
 	}
 }
 

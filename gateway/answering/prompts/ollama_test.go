@@ -2,6 +2,7 @@ package prompts
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"granary.dev/granary/internal/answercheck"
 	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/llm/llmtest"
+	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/testkit/porttest"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -195,7 +197,27 @@ func TestL3_RealOllamaNeverTruncatesAPrompt(t *testing.T) {
 		}
 	}
 
+	if window := loadedWindow(t, url); window <= defaultWindow {
+		t.Errorf("the model is loaded with a window of %d tokens", window)
+	}
 	if logged, _ := os.ReadFile(log); strings.Contains(string(logged), "truncating") {
 		t.Errorf("Ollama has logged:\n%s", logged)
 	}
+}
+
+// loadedWindow asks Ollama for the window of its only model.
+func loadedWindow(t *testing.T, url string) int {
+	client := service.Client{}.Open()
+	defer client.Close()
+
+	var loaded struct {
+		Models []struct {
+			Window int `json:"context_length"`
+		}
+	}
+	data, err := client.Get(t.Context(), url+"/api/ps", time.Minute, 1<<20)
+	if err != nil || json.Unmarshal(data, &loaded) != nil || len(loaded.Models) != 1 {
+		t.Fatalf("loaded models: %s, %v", data, err)
+	}
+	return loaded.Models[0].Window
 }

@@ -77,21 +77,3 @@ func TestL3_AnAnswerThatBreaksOffNamesTheCause(t *testing.T) {
 		}
 	}
 }
-
-func TestL3_TheRequestIsNegotiatedAgainWhenTheModelChanges(t *testing.T) {
-	s := llmtest.Start(t, "It opens at 8 [2].")
-	w := writer(t, s)
-	if _, _, err := write(t.Context(), w, hours); err != nil {
-		t.Fatal(err)
-	}
-	s.SetHandler(func(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
-		if q.Stream || q.MaxTokens > 0 {
-			http.Error(w, `{"error":{"code":"unsupported_parameter"}}`, http.StatusBadRequest)
-			return
-		}
-		llmtest.Whole(w, "It opens at 9 [2].")
-	})
-	if got, _, err := write(t.Context(), w, hours); err != nil || got != "It opens at 9.[2]" {
-		t.Errorf("%q, %v", got, err)
-	}
-}

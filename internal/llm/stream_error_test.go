@@ -1,4 +1,4 @@
-package prompts
+package llm
 
 import (
 	"net/http"
@@ -14,10 +14,10 @@ func TestARateLimitInsideAStreamIsNoOutage_L3(t *testing.T) {
 	const limit = `"code":"rate_limit_exceeded","message":"Please try again in 10m2.5s."`
 	const asked = 10*time.Minute + 2500*time.Millisecond // longer than a question waits
 
-	check := func(w *Writer, event string) {
-		_, _, err := write(t.Context(), w, hours)
+	check := func(client *Client, event string) {
+		_, err := client.Complete(t.Context(), question)
 		wait, _ := service.RetryAfter(err)
-		if pipeline.ReasonOf(err) != "ANSWERS_RATE_LIMITED" || breakerOf(w).State().Failures > 0 || wait != asked {
+		if pipeline.ReasonOf(err) != "ANSWERS_RATE_LIMITED" || client.breaker.State().Failures > 0 || wait != asked {
 			t.Errorf("%s: wait %v, %v", event, wait, err)
 		}
 	}
@@ -39,5 +39,5 @@ func TestARateLimitInsideAStreamIsNoOutage_L3(t *testing.T) {
 		llmtest.Begin(w)
 		llmtest.Event(w, `{"error":{`+limit+`}}`)
 	})
-	check(writer(t, chat), "Chat Completions")
+	check(clientOf(t, chat), "Chat Completions")
 }

@@ -1,18 +1,18 @@
-package prompts
+package llm
 
 import (
+	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/llm"
 	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -62,8 +62,8 @@ type responsesServer struct {
 	bodies    [][]byte
 }
 
-// start returns a writer whose requests to the Responses API go to serve, with their number from 0.
-func (s *responsesServer) start(t *testing.T, rejection string, serve func(w http.ResponseWriter, n int)) *Writer {
+// start returns a client whose requests to the Responses API go to serve, with their number from 0.
+func (s *responsesServer) start(t *testing.T, rejection string, serve func(w http.ResponseWriter, n int)) *Client {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -77,30 +77,25 @@ func (s *responsesServer) start(t *testing.T, rejection string, serve func(w htt
 		serve(w, len(s.bodies)-1)
 	}))
 	t.Cleanup(server.Close)
-	return writer(t, &llmtest.Server{URL: server.URL}, func(c *llm.Config) { c.ReasoningEffort = "low" })
+	return clientOf(t, &llmtest.Server{URL: server.URL}, func(c *Config) { c.ReasoningEffort = "low" })
 }
 
 func TestToolsUseTheResponsesAPIWhereChatCompletionsRejectsThem_L6(t *testing.T) {
 	for rejection, wantChatCalls := range map[string]int{toolsNeedResponses: 1, `{"error":"no"}`: 5} {
 		var s responsesServer
-		w := s.start(t, rejection, func(w http.ResponseWriter, n int) {
+		client := s.start(t, rejection, func(w http.ResponseWriter, n int) {
 			if n == 0 {
 				streamResponse(w, "", reasoningItem, messageItem("Let me search."), callItemJSON)
 			} else {
 				streamResponse(w, "DONE [1]")
 			}
 		})
-		box, q := &recordingBox{}, Question{Text: "Why?", Usage: &llm.Usage{}}
-
-		found, err := w.Research(t.Context(), q, box)
-		if err != nil || found.Limit != "" || found.Fallback != (Fallback{}) ||
-			!slices.Equal(box.calls, []string{`query{"query":"a"}`}) {
-			t.Fatalf("%+v after %q: %v", found, box.calls, err)
-		}
+		var used Usage
+		callAndReturn(t, client, &used)
 
 		s.mu.Lock()
-		if s.chatCalls != wantChatCalls || *q.Usage != (llm.Usage{Input: 1000, Output: 40}) {
-			t.Errorf("%d chat completions, and the usage %+v", s.chatCalls, q.Usage)
+		if s.chatCalls != wantChatCalls || used != (Usage{Input: 1000, Output: 40}) {
+			t.Errorf("%d chat completions, and the usage %+v", s.chatCalls, used)
 		}
 		checkSecondRequest(t, s.bodies[1])
 		s.mu.Unlock()
@@ -130,33 +125,24 @@ func checkSecondRequest(t *testing.T, body []byte) {
 	}
 }
 
-func TestAMissingResponsesAPIIsReported_L6(t *testing.T) {
-	s := llmtest.Start(t, "")
-	s.SetHandler(inTurn(rejectWith(400, toolsNeedResponses), replyWith("[]")))
-
-	found, err := writer(t, s).Research(t.Context(), Question{Text: "Why?"}, &recordingBox{})
-	if err != nil || !strings.Contains(found.Fallback.Message, "needs the Responses API") {
-		t.Errorf("%+v, %v", found, err)
-	}
-}
-
 func TestAWholeResponseEndsAsItsStatusSays_L3(t *testing.T) {
 	const incomplete = `"status":"incomplete","incomplete_details":`
 	for state, want := range map[string]string{
-		`"status":"completed"`:                                             "It opens at 8.[2]",
-		incomplete + `{"reason":"max_output_tokens"}`:                      "It opens at 8.[2], truncated",
+		`"status":"completed"`:                                             "It opens at 8 [2].",
+		incomplete + `{"reason":"max_output_tokens"}`:                      "It opens at 8 [2]., truncated",
 		incomplete + `{"reason":"content_filter"}`:                         "ANSWERS_FILTERED",
 		`"status":"failed","error":{"code":"server_error","message":"no"}`: "ANSWERS_UNAVAILABLE",
 		`"status":"queued"`:                                                "ANSWERS_BAD_RESPONSE",
 	} {
 		var s responsesServer
-		w := s.start(t, `{"error":{"message":"Only supported in v1/responses."}}`, func(w http.ResponseWriter, _ int) {
+		client := s.start(t, `{"error":{"message":"Only supported in v1/responses."}}`, func(w http.ResponseWriter, _ int) {
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = io.WriteString(w, responseJSON(state, reasoningItem, messageItem("It opens at 8 [2].")))
 		})
 
-		got, end, err := write(t.Context(), w, hours)
-		if end.Truncated {
+		reply, err := client.Complete(t.Context(), question)
+		got := reply.Text
+		if reply.Truncated {
 			got += ", truncated"
 		}
 		if err != nil {
@@ -165,5 +151,18 @@ func TestAWholeResponseEndsAsItsStatusSays_L3(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: %s, want %s", state, got, want)
 		}
+	}
+}
+
+func TestK8_TheResponsesAPIGetsImages(t *testing.T) {
+	var s responsesServer
+	client := s.start(t, toolsNeedResponses, func(w http.ResponseWriter, _ int) { streamResponse(w, "A chart.") })
+
+	image := Attachment{Image: Image{MediaType: "image/png", Data: llmtest.PNG(10)}}
+	got, err := client.Complete(t.Context(), Request{Messages: []Message{{Role: "user", Attachments: []Attachment{image}}}})
+	want := `{"detail":"auto","image_url":"data:image/png;base64,` +
+		base64.StdEncoding.EncodeToString(llmtest.PNG(10)) + `","type":"input_image"}`
+	if err != nil || got.Text != "A chart." || !bytes.Contains(s.bodies[0], []byte(want)) {
+		t.Errorf("%q, %v: %s", got.Text, err, s.bodies)
 	}
 }
