@@ -116,8 +116,14 @@ func (j *Job) searchMissing(ctx context.Context, d *draft) (_ ranking, hasNew bo
 
 	found := j.fuse(seen.search, results, seen.Queries)
 	read := seen.Hits[:j.LLM.Fit(j.promptFor(seen))]
-	isNew := func(h *v1.Hit) bool { return !passages.Contains(read, h) }
-	return j.withEarlierHits(found, d), slices.ContainsFunc(found.withNeighbours, isNew), nil
+	wasRead := func(h *v1.Hit) bool { return passages.Contains(read, h) }
+	unread := slices.DeleteFunc(slices.Clone(found.withNeighbours), wasRead)
+
+	// Under a limit, the second search has only half of the places.
+	if !seen.mayExpand() {
+		found.withNeighbours = unread
+	}
+	return j.withEarlierHits(found, d), len(unread) > 0, nil
 }
 
 // summary returns what the LLM needs to know for other queries.

@@ -68,7 +68,7 @@ func TestL3_PassagesAreDataInThePrompt(t *testing.T) {
 	if strings.Join(lines, "|") != want {
 		t.Errorf("marked lines: %q", lines)
 	}
-	if !strings.HasSuffix(text, fmt.Sprintf(reminder, "last")+mark+" question\n"+q.Text) {
+	if !strings.HasSuffix(text, fmt.Sprintf(reminder, missingLast)+mark+" question\n"+q.Text) {
 		t.Error("the model does not hear the rules after the passages")
 	}
 	if _, _, err := write(t.Context(), w, q); err != nil || strings.Contains(s.Requests()[1].Prompt(), mark) {
