@@ -86,3 +86,21 @@ test("M6: a colleague accepts an invitation, changes their password, and signs o
   await signIn(page, password);
   await expect(page.getByText(`${email} · ${admin.tenant}`)).toBeVisible();
 });
+
+test("M9: an admin moves the grants of an address's earlier holder @long", async ({ page, open, admin }) => {
+  await admin.call("MemberService/CreateMember", { email });
+  await admin.call("MemberService/DeleteMember", { name: email });
+  await admin.call("MemberService/CreateMember", { email });
+
+  await open("/access");
+  const row = page.getByRole("row", { name: email });
+  await expect(row).toContainText("had an earlier holder");
+
+  for (const period of ["holder", "vacancy"]) {
+    await button(page, `Manage: ${email}`).click();
+    await button(page, "Move earlier grants").click();
+    await expect(page.getByLabel("Grants of").locator("option").first()).toContainText(`The ${period} until`);
+    await button(page, "Move grants").click();
+  }
+  await expect(row).not.toContainText("had an earlier holder");
+});
