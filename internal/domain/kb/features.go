@@ -166,7 +166,10 @@ var features = [featureCount]struct {
 
 	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
 	FeatureSCIMRole:        {FormatEighth, "API keys with the role `scim`"},
-	FeatureHandovers:       {FormatEighth, "keeping grants with the earlier holder of an address, and `--require-scim`"},
+	FeatureHandovers: {
+		FormatEighth,
+		"keeping grants with the earlier holder of an address, and `--require-scim`",
+	},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},
