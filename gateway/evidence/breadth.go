@@ -31,6 +31,8 @@ func (e *Evidence) OtherDocuments(ctx context.Context, question string, in Inten
 		return nil
 	}
 
+	e.asksList = true
+
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 

@@ -37,6 +37,7 @@ type Evidence struct {
 	found *v1.SearchResponse
 
 	searched []*v1.Hit // the hits of the question's search
+	asksList bool      // across documents
 }
 
 // New starts from the hits of a question's search.

@@ -178,7 +178,7 @@ func (e *Evidence) bestHits() []*v1.Hit {
 // MayLackRows reports whether the LLM might count or list hits that are only a part of a table or a list. For rows and
 // records it ignores the question, because no list of words knows every way to ask for a calculation.
 func (e *Evidence) MayLackRows() bool {
-	asksCount := countsItems.MatchString(e.api.req.GetQuestion())
+	asksCount := e.asksList || countsItems.MatchString(e.api.req.GetQuestion())
 	excerpts := e.Hits[min(e.Required, len(e.Hits)):]
 
 	return slices.ContainsFunc(excerpts, func(h *v1.Hit) bool {

@@ -99,9 +99,12 @@ func (l *layout) render(index int, previous answercheck.Passage, maxBytes int) s
 		}
 
 		p.Date = time.Time{}
-		if continues && p.Title == previous.Title {
+		switch {
+		case !continues: // or the model takes the two for a whole list
+			p.Title = "(after a gap) " + shortTitle(p.Title, previous.Title)
+		case p.Title == previous.Title:
 			p.Title = "(continued)"
-		} else {
+		default:
 			p.Title = shortTitle(p.Title, previous.Title)
 		}
 	}

@@ -186,7 +186,7 @@ func TestL9_AHeaderSaysOnlyWhatHasChanged(t *testing.T) {
 	}}
 	const want = "M passage 4, dated 2019-02-03: a.md › Leave › Sick\nOne.\n" +
 		"M passage 1: (continued)\nTwo.\n" +
-		"M passage 3, page 2: ^ ^ Paid\nThree.\n" +
+		"M passage 3, page 2: (after a gap) ^ ^ Paid\nThree.\n" +
 		"M passage 2: a.md › Leave\nFour.\n" +
 		"M end of the passages\n\n"
 

@@ -39,7 +39,8 @@ var (
 	)
 	// secondQuestion matches the start of a further question. The group is the separator.
 	secondQuestion = lazyregexp.New(
-		`(?i)(\?\s+|[？؟]\s*)\S|(,? (?:and|und|et) )(?:what|when|where|who|why|how|which|wie|wann|wo|wer|warum|quand|comment|combien)\b`,
+		`(?i)(\?\s+|[？؟]\s*)\S|(,? (?:and|und|et) )(?:what|when|where|who|why|how|which|wie|wann|wo|wer|warum|quand|comment|combien)\b|` +
+			`(, and )(?:can|may|must|should|will|do|does|is|are) (?:i|we|you|they|it|there)\b`,
 	)
 	// comparisons match a question about two things. The groups are the things.
 	comparisons = []*lazyregexp.Regexp{
@@ -110,7 +111,7 @@ func isFollowUp(question string) bool {
 func splitQuestion(question string) (parts []string) {
 	start := 0
 	for _, m := range secondQuestion.FindAllStringSubmatchIndex(question, -1) {
-		from, to := max(m[2], m[4]), max(m[3], m[5])
+		from, to := max(m[2], m[4], m[6]), max(m[3], m[5], m[7])
 		parts, start = append(parts, question[start:from]), to
 	}
 	if len(parts) > 0 {

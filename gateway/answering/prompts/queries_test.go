@@ -40,6 +40,8 @@ func TestL3_RulesDeriveQueries(t *testing.T) {
 		{"Where do I park? Who has the key?", "Where do I park|Who has the key?"},
 		{"Where do I park, and who has the key?", "Where do I park|who has the key?"},
 		{"What is the difference between sick leave and parental leave?", "sick leave|parental leave?"},
+		{"Where do I park, and can I charge there?", "Where do I park|can I charge there?"},
+		{"Who has a car, and can drive?", ""},
 		{"A? B? C? D? E?", "A|B|C"},
 	} {
 		if got := strings.Join(ruleQueries(conversation(strings.Split(c.questions, "|")...)), "|"); got != c.want {
