@@ -21,6 +21,9 @@ const (
 	probeGrowth   = 4
 )
 
+// enoughProbeTime ends the probes. It is above the delay of a proxy, which is no sign of a slow reader.
+const enoughProbeTime = 2 * time.Second
+
 // MeasureSpeed times a local model on growing prompts. It does not call a hosted one. It fails only if the model does
 // not respond in time, since a real question explains other errors better.
 func (c *Client) MeasureSpeed(ctx context.Context) (speed Speed, err error) {
@@ -46,7 +49,7 @@ func (c *Client) MeasureSpeed(ctx context.Context) (speed Speed, err error) {
 		speed = Speed(float64(tokens) / took.Seconds())
 
 		mayIncludeLoading := isFirst && reply.readingTime == 0
-		if took < time.Second {
+		if took < enoughProbeTime {
 			words *= probeGrowth
 		} else if !mayIncludeLoading {
 			break
