@@ -21,7 +21,13 @@ func blockStart(index int, block string) string {
 }
 
 func blockDelta(index int, kind, field, value string) string {
-	return fmt.Sprintf(`{"type":"content_block_delta","index":%d,"delta":{"type":"%s_delta",%q:%q}}`, index, kind, field, value)
+	return fmt.Sprintf(
+		`{"type":"content_block_delta","index":%d,"delta":{"type":"%s_delta",%q:%q}}`,
+		index,
+		kind,
+		field,
+		value,
+	)
 }
 
 func messageEnd(reason string) string {
@@ -77,7 +83,8 @@ func TestL6_TheMessagesAPIGetsItsThinkingAndCallsBack(t *testing.T) {
 				{"type":"tool_result","tool_use_id":"a","content":"1"},
 				{"type":"tool_result","tool_use_id":"b","content":"2","cache_control":{"type":"ephemeral"}}]}]}`
 	sent := s.Requests[1]
-	if !reflect.DeepEqual(decodeObject(t, sent.Body), decodeObject(t, []byte(want))) || sent.Header.Get("X-Api-Key") != llmtest.Key {
+	if !reflect.DeepEqual(decodeObject(t, sent.Body), decodeObject(t, []byte(want))) ||
+		sent.Header.Get("X-Api-Key") != llmtest.Key {
 		t.Errorf("sent %s", sent.Body)
 	}
 

@@ -45,8 +45,10 @@ type Request struct {
 
 // EstimateTokens returns the approximate number of input tokens.
 func (r Request) EstimateTokens() int {
-	const envelopeBytes = 256                                                                     // the model's name and the options
-	body, _ := json.Marshal(map[string]any{"Messages": r.Messages, "Tools": r.toolDefinitions()}) // sending reports the error
+	const envelopeBytes = 256 // the model's name and the options
+	body, _ := json.Marshal(
+		map[string]any{"Messages": r.Messages, "Tools": r.toolDefinitions()},
+	) // sending reports the error
 
 	size := len(body) + envelopeBytes
 	for _, m := range r.Messages {

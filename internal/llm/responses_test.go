@@ -135,10 +135,14 @@ func TestAWholeResponseEndsAsItsStatusSays_L3(t *testing.T) {
 		`"status":"queued"`:                                                "ANSWERS_BAD_RESPONSE",
 	} {
 		var s responsesServer
-		client := s.start(t, `{"error":{"message":"Only supported in v1/responses."}}`, func(w http.ResponseWriter, _ int) {
-			w.Header().Set("Content-Type", "application/json")
-			_, _ = io.WriteString(w, responseJSON(state, reasoningItem, messageItem("It opens at 8 [2].")))
-		})
+		client := s.start(
+			t,
+			`{"error":{"message":"Only supported in v1/responses."}}`,
+			func(w http.ResponseWriter, _ int) {
+				w.Header().Set("Content-Type", "application/json")
+				_, _ = io.WriteString(w, responseJSON(state, reasoningItem, messageItem("It opens at 8 [2].")))
+			},
+		)
 
 		reply, err := client.Complete(t.Context(), question)
 		got := reply.Text
@@ -159,7 +163,10 @@ func TestK8_TheResponsesAPIGetsImages(t *testing.T) {
 	client := s.start(t, toolsNeedResponses, func(w http.ResponseWriter, _ int) { streamResponse(w, "A chart.") })
 
 	image := Attachment{Image: Image{MediaType: "image/png", Data: llmtest.PNG(10)}}
-	got, err := client.Complete(t.Context(), Request{Messages: []Message{{Role: "user", Attachments: []Attachment{image}}}})
+	got, err := client.Complete(
+		t.Context(),
+		Request{Messages: []Message{{Role: "user", Attachments: []Attachment{image}}}},
+	)
 	want := `{"detail":"auto","image_url":"data:image/png;base64,` +
 		base64.StdEncoding.EncodeToString(llmtest.PNG(10)) + `","type":"input_image"}`
 	if err != nil || got.Text != "A chart." || !bytes.Contains(s.bodies[0], []byte(want)) {

@@ -60,7 +60,9 @@ func (c *Client) MeasureSpeed(ctx context.Context) (speed Speed, err error) {
 
 // speedProbe returns a prompt that no cache has. Each of its words is one token.
 func speedProbe(words int) []Message {
-	vocabulary := strings.Fields("time year day house water road book tree city light stone river door paper music field")
+	vocabulary := strings.Fields(
+		"time year day house water road book tree city light stone river door paper music field",
+	)
 
 	text := make([]string, words)
 	for i := range text {

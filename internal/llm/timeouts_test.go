@@ -38,7 +38,8 @@ func TestL3_OnlyALocalModelMayReadForLong(t *testing.T) {
 			began, lastBeat := time.Now(), time.Now()
 			_, err := client.Complete(WithHeartbeat(t.Context(), func() { lastBeat = time.Now() }), question)
 
-			if time.Since(began) != c.waits || (err == nil) != (c.advice == "") || !strings.Contains(fmt.Sprint(err), c.advice) {
+			if time.Since(began) != c.waits || (err == nil) != (c.advice == "") ||
+				!strings.Contains(fmt.Sprint(err), c.advice) {
 				t.Errorf("%s: %v after %v", c.config.BaseURL, err, time.Since(began))
 			}
 			if time.Since(lastBeat) > heartbeatInterval {
@@ -52,12 +53,16 @@ func TestL3_TheSpeedIsMeasuredInSecondsAndWithoutTheLoading(t *testing.T) {
 	for perSecond, want := range map[int]int{8: 4 << 10, 50: 8 << 10, 100: 16 << 10, 1000: 24 << 10} {
 		synctest.Test(t, func(t *testing.T) {
 			loading := 4 * time.Second
-			client, _ := newTestClient(t, Config{BaseURL: "http://localhost:8080/v1"}, func(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
-				tokens := len(strings.Fields(q.Messages[0].Content))
-				time.Sleep(loading + time.Duration(tokens)*time.Second/time.Duration(perSecond))
-				loading = 0
-				streamOf(`{"choices":[{"delta":{"content":"OK"},"finish_reason":"length"}]}`)(w, r, q)
-			})
+			client, _ := newTestClient(
+				t,
+				Config{BaseURL: "http://localhost:8080/v1"},
+				func(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
+					tokens := len(strings.Fields(q.Messages[0].Content))
+					time.Sleep(loading + time.Duration(tokens)*time.Second/time.Duration(perSecond))
+					loading = 0
+					streamOf(`{"choices":[{"delta":{"content":"OK"},"finish_reason":"length"}]}`)(w, r, q)
+				},
+			)
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
 

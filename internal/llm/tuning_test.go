@@ -38,7 +38,12 @@ func TestL3_OnlyAModelThatThinksGetsMoreRoomAndLessEffort(t *testing.T) {
 		"small budget": {thinks: 3000, allowance: 300, want: "[512 512] [<nil> low]"},
 	} {
 		client, s := newTestClient(t, c.config, thinkFor(c.thinks))
-		req := Request{Messages: question.Messages, Auxiliary: true, MinTokens: 512, Usage: &Usage{Allowance: c.allowance}}
+		req := Request{
+			Messages:  question.Messages,
+			Auxiliary: true,
+			MinTokens: 512,
+			Usage:     &Usage{Allowance: c.allowance},
+		}
 		mustComplete(t, client, req)
 		mustComplete(t, client, req)
 
@@ -62,13 +67,17 @@ func TestL3_RejectedTuningIsGivenUp(t *testing.T) {
 		{`"low"`, 400, "Unsupported reasoning_effort", "[16384]"},
 		{"explicit", 400, "Unknown parameter: prompt_cache_options", "[16384]"},
 	} {
-		client, s := newTestClient(t, Config{Model: "gpt-6-luna", ReasoningEffort: "high"}, func(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
-			if strings.Contains(string(q.Body), c.rejects) {
-				http.Error(w, fmt.Sprintf(`{"error":{"message":%q}}`, c.message), c.status)
-				return
-			}
-			llmtest.Whole(w, "At 8.")
-		})
+		client, s := newTestClient(
+			t,
+			Config{Model: "gpt-6-luna", ReasoningEffort: "high"},
+			func(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
+				if strings.Contains(string(q.Body), c.rejects) {
+					http.Error(w, fmt.Sprintf(`{"error":{"message":%q}}`, c.message), c.status)
+					return
+				}
+				llmtest.Whole(w, "At 8.")
+			},
+		)
 		req := Request{Messages: question.Messages, Auxiliary: true, Once: true}
 
 		mustComplete(t, client, req)

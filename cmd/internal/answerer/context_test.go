@@ -249,6 +249,11 @@ func TestL9_OneDocumentDoesNotFillThePromptOfAList(t *testing.T) {
 
 	usual, raised, lowered := ask(plain, nil), ask(plain, new(int32(12))), ask(list, new(int32(4)))
 	if len(raised.hits) < len(usual.hits) || len(lowered.hits) != 4 {
-		t.Errorf("%d passages by default, %d for 12 hits, and %d for 4", len(usual.hits), len(raised.hits), len(lowered.hits))
+		t.Errorf(
+			"%d passages by default, %d for 12 hits, and %d for 4",
+			len(usual.hits),
+			len(raised.hits),
+			len(lowered.hits),
+		)
 	}
 }

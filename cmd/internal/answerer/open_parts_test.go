@@ -124,7 +124,8 @@ func TestL9_TheOpenAIRoutesCiteThePassagesOfASecondSearch(t *testing.T) {
 	} {
 		before := len(w.llm.Requests())
 		_, got := w.send(w.Clients, http.MethodPost, path, body)
-		if !strings.Contains(got, `name":"kitchen"`) || !strings.Contains(got, `name":"shed"`) || len(w.llm.Requests()) != before+3 {
+		if !strings.Contains(got, `name":"kitchen"`) || !strings.Contains(got, `name":"shed"`) ||
+			len(w.llm.Requests()) != before+3 {
 			t.Errorf("%s: %s", path, got)
 		}
 	}

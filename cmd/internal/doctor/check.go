@@ -71,7 +71,13 @@ func (r *Report) Failed(fix string, err error) bool {
 	case errors.Is(err, context.DeadlineExceeded):
 		r.Errorf(fix, "%s: timed out", r.Subject)
 	case err != nil:
-		r.Errorf(fix, "%s: %s%s", r.Subject, strings.ReplaceAll(err.Error(), storeapi.ErrUnavailable.Error()+": ", ""), says)
+		r.Errorf(
+			fix,
+			"%s: %s%s",
+			r.Subject,
+			strings.ReplaceAll(err.Error(), storeapi.ErrUnavailable.Error()+": ", ""),
+			says,
+		)
 	}
 	return err != nil
 }

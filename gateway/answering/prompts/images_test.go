@@ -33,7 +33,10 @@ func widthsOf(q llmtest.Request) (widths []int) {
 func figureQuestion(widths ...int) Question {
 	q := Question{Text: "How high were the sales?", Usage: &llm.Usage{}}
 	for i, width := range widths {
-		q.Passages = append(q.Passages, answercheck.Passage{Text: fmt.Sprint("Sales of shop ", i), IsFigure: width != 0})
+		q.Passages = append(
+			q.Passages,
+			answercheck.Passage{Text: fmt.Sprint("Sales of shop ", i), IsFigure: width != 0},
+		)
 		if width != 0 {
 			q.Figures.Passages = append(q.Figures.Passages, i)
 		}
@@ -94,7 +97,11 @@ func TestK8_ImagesTakeNothingFromThePromptsBudgetAndFollowTheirPart(t *testing.T
 	q.Required = len(q.Passages)
 
 	s := llmtest.Start(t, "They rose [1].")
-	_, end, err := write(t.Context(), writer(t, s, twoImages, func(c *llm.Config) { c.MaxPrompt = llm.MinPromptBytes }), q)
+	_, end, err := write(
+		t.Context(),
+		writer(t, s, twoImages, func(c *llm.Config) { c.MaxPrompt = llm.MinPromptBytes }),
+		q,
+	)
 	requests := s.Requests()
 	if err != nil || len(requests) != 2 || !slices.Equal(end.Images, []int{1, 4}) {
 		t.Fatalf("%d requests, %+v, %v", len(requests), end, err)

@@ -33,11 +33,17 @@ const (
 
 // fullQuestion has more passages of a text than a prompt holds.
 func fullQuestion(text string) Question {
-	return Question{Text: "Which?", Passages: slices.Repeat([]answercheck.Passage{{Text: strings.Repeat(text, 600/len(text))}}, 50)}
+	return Question{
+		Text:     "Which?",
+		Passages: slices.Repeat([]answercheck.Passage{{Text: strings.Repeat(text, 600/len(text))}}, 50),
+	}
 }
 
 func ollamaWriter(t *testing.T, url string, change ...func(*llm.Config)) *Writer {
-	return writer(t, &llmtest.Server{URL: url + "/v1"}, append(change, func(c *llm.Config) { c.Provider = llm.Ollama })...)
+	return writer(
+		t,
+		&llmtest.Server{URL: url + "/v1"},
+		append(change, func(c *llm.Config) { c.Provider = llm.Ollama })...)
 }
 
 // fakeOllama replies with a message, and passes each request on. Its model is loaded with a window.

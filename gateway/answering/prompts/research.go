@@ -102,7 +102,14 @@ func (w *Writer) Research(parent context.Context, q Question, box Toolbox) (Find
 	ctx, cancel := context.WithTimeout(parent, w.config.ResearchTimeout)
 	defer cancel()
 	q.Usage = cmp.Or(q.Usage, &llm.Usage{})
-	r := &research{Writer: w, q: q, box: box, mark: llm.NewMark(), results: make([][]int, 1), called: make(map[string]bool)}
+	r := &research{
+		Writer:  w,
+		q:       q,
+		box:     box,
+		mark:    llm.NewMark(),
+		results: make([][]int, 1),
+		called:  make(map[string]bool),
+	}
 	for i := range q.Passages {
 		r.results[0] = append(r.results[0], i)
 	}
@@ -146,7 +153,11 @@ func (r *research) callTools(ctx context.Context) error {
 	req := llm.Request{Tools: r.box.Tools()}
 
 	t := transcript{messages: []llm.Message{{Role: "system", Content: r.rules()}}}
-	t.addResult(llm.Message{Role: "user"}, r.render(r.results[0], r.config.MaxPrompt/textShare), r.question()+toolsReminder)
+	t.addResult(
+		llm.Message{Role: "user"},
+		r.render(r.results[0], r.config.MaxPrompt/textShare),
+		r.question()+toolsReminder,
+	)
 
 	for r.Limit == "" {
 		if !t.fit(r.config.MaxPrompt + len(researchRules) + len(toolsReminder)) {
@@ -312,7 +323,15 @@ func (r *research) rules() string {
 
 func (r *research) question() string {
 	maxBytes := r.config.MaxPrompt / textShare
-	return backgroundBlocks(r.q, r.mark, maxBytes) + llm.Block(r.mark, "question", excerpt(r.q.Text, maxBytes/textShare))
+	return backgroundBlocks(
+		r.q,
+		r.mark,
+		maxBytes,
+	) + llm.Block(
+		r.mark,
+		"question",
+		excerpt(r.q.Text, maxBytes/textShare),
+	)
 }
 
 // render returns passages up to about maxBytes.

@@ -52,7 +52,10 @@ func (w *Writer) WriteSQL(ctx context.Context, q Question, req SQLRequest) SQL {
 		recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt/4)) +
 		"\nQuestion: " + answercheck.SanitizeLine(q.Text, maxTurnBytes)
 	if req.Failure != "" {
-		prompt += "\n\nYour previous query failed. Correct it: " + answercheck.SanitizeLine(req.Failure, maxFailureBytes)
+		prompt += "\n\nYour previous query failed. Correct it: " + answercheck.SanitizeLine(
+			req.Failure,
+			maxFailureBytes,
+		)
 	}
 	messages := llm.NewMessages(sqlRules+tools.SQLRules, prompt)
 

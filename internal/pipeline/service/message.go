@@ -39,7 +39,10 @@ func (e *messageError) Unwrap() error { return e.error }
 
 // cleanMessage makes a service's text one short line that is safe for a terminal.
 func cleanMessage(text string, key Secret) string {
-	words := strings.FieldsFunc(key.redact(text), func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
+	words := strings.FieldsFunc(
+		key.redact(text),
+		func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) },
+	)
 	return clip.Bytes(strings.Join(words, " "), maxMessageBytes)
 }
 

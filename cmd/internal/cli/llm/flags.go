@@ -22,7 +22,12 @@ type llmFlags struct {
 
 func addFlags(cmd *cobra.Command, a *cmdutil.App) *llmFlags {
 	f := &llmFlags{set: pflag.NewFlagSet("llm", pflag.ContinueOnError), stdin: a.Env.Stdin}
-	f.set.StringVar(&f.passed.Provider, "provider", "", "openai (the default, and compatible services), anthropic or ollama")
+	f.set.StringVar(
+		&f.passed.Provider,
+		"provider",
+		"",
+		"openai (the default, and compatible services), anthropic or ollama",
+	)
 	f.set.StringVar(&f.passed.Url, "url", "", "base URL, without /chat/completions (default: the provider's usual one)")
 	f.set.StringVar(&f.passed.Model, "model", "", "the provider's name of the model")
 	f.set.StringVar(&f.keyFile, "api-key-file", "", "read the API key from this `file`, or - for standard input")
