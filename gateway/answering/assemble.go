@@ -35,7 +35,12 @@ func (c *Context) Found() *v1.SearchResponse {
 // assemble decides what the LLM reads. All passages share the budget of one prompt, in this order: what the question
 // asks for by name, date or calculation, the hits with what the previous answer cited, and the text around the hits.
 // Only a whole document may take several prompts.
-func (j *Job) assemble(ctx context.Context, plan prompts.Plan, ranked ranking, earlier *earlierAttempt) (*Context, error) {
+func (j *Job) assemble(
+	ctx context.Context,
+	plan prompts.Plan,
+	ranked ranking,
+	earlier *earlierAttempt,
+) (*Context, error) {
 	c := &Context{
 		Evidence: evidence.New(j.Backend, j.Request, ranked.search),
 		Queries:  ranked.queries,

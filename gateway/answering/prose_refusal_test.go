@@ -23,7 +23,10 @@ func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
 	} {
 		var d draft
 		for text := range strings.SplitAfterSeq(reply, ". ") {
-			d.statements = append(d.statements, &v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")})
+			d.statements = append(
+				d.statements,
+				&v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")},
+			)
 		}
 
 		if d.isRefusal() != isRefusal {

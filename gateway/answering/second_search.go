@@ -83,7 +83,10 @@ func (j *Job) searchAgain(ctx context.Context, plan prompts.Plan, first *draft, 
 	case len(second.cited) > 0, first.isNotFound(), ctx.Err() != nil:
 		return second, err
 	case err != nil:
-		first.context.Gaps = append(first.context.Gaps, "The language model failed to read the results of a second search.")
+		first.context.Gaps = append(
+			first.context.Gaps,
+			"The language model failed to read the results of a second search.",
+		)
 		return first, nil
 	case len(first.cited) > 0, second.isNotFound():
 		return first, nil

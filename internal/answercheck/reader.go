@@ -92,7 +92,10 @@ func (r *Reader) Add(piece string) error {
 	case strings.HasPrefix(text, NoAnswer):
 		r.Refused = true
 		return stopIfWordy(text[len(NoAnswer):])
-	case strings.HasPrefix(NoAnswer, text), mayThink.MatchString(text), llm.OpeningTag.MatchString(text), r.mayBeReasoning():
+	case strings.HasPrefix(NoAnswer, text),
+		mayThink.MatchString(text),
+		llm.OpeningTag.MatchString(text),
+		r.mayBeReasoning():
 		return nil
 	}
 	r.begun = true

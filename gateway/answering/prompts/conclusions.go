@@ -51,7 +51,9 @@ func (r *research) renumber(note string) string {
 	note = strings.ReplaceAll(note, r.mark, "")
 
 	code := func(code string) string { return answercheck.Sanitize(answercheck.Unescape(code)) }
-	return answercheck.EscapeTokens(mdscan.Map(note, r.renumberProse, code)) // removing a citation may have joined a token
+	return answercheck.EscapeTokens(
+		mdscan.Map(note, r.renumberProse, code),
+	) // removing a citation may have joined a token
 }
 
 func (r *research) renumberProse(note string) string {

@@ -117,7 +117,10 @@ func TestL3_PromptsKeepToTheirSize(t *testing.T) {
 
 func TestL3_APromptShrinksToTheContextWindow(t *testing.T) {
 	s := llmtest.Start(t, "")
-	q := Question{Text: "When?", Passages: slices.Repeat([]answercheck.Passage{{Text: strings.Repeat("word ", 200)}}, 20)}
+	q := Question{
+		Text:     "When?",
+		Passages: slices.Repeat([]answercheck.Passage{{Text: strings.Repeat("word ", 200)}}, 20),
+	}
 	for window, want := range map[int]string{8000: "Now.[1]", 100: ""} {
 		s.SetHandler(func(w http.ResponseWriter, _ *http.Request, r llmtest.Request) {
 			if len(r.Prompt()) > window { // as llama.cpp responds
@@ -168,7 +171,9 @@ func TestL3_CodeReachesTheModelAsWritten(t *testing.T) {
 		q := Question{
 			Text:     "Why?\n" + code + "\nThanks.",
 			Passages: []answercheck.Passage{{Text: code}},
-			History:  []*v1.Turn{{Question: "How?", Answer: strings.Repeat("Like so. ", 200) + "\n" + code + "\nDone."}},
+			History: []*v1.Turn{
+				{Question: "How?", Answer: strings.Repeat("Like so. ", 200) + "\n" + code + "\nDone."},
+			},
 		}
 		if m, _ := prompt(q, "MARK", 24<<10); strings.Count(m[1].Content, "\n"+code+"\n") != 3 {
 			t.Errorf("%q became:\n%s", code, m[1].Content)

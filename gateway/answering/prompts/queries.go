@@ -65,7 +65,12 @@ func ruleQueries(q Question) []string {
 // essence returns a question without its courtesies, on one line.
 func essence(question string) string {
 	question = clip.Bytes(question, maxQueryBytes)
-	if rest := answercheck.OneLine(courtesy.ReplaceAllString(question, " ")); strings.ContainsFunc(rest, unicode.IsLetter) {
+	if rest := answercheck.OneLine(
+		courtesy.ReplaceAllString(question, " "),
+	); strings.ContainsFunc(
+		rest,
+		unicode.IsLetter,
+	) {
 		return rest
 	}
 	return answercheck.OneLine(question)

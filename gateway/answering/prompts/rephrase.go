@@ -57,11 +57,17 @@ func (w *Writer) Rephrase(ctx context.Context, q Question, first FirstAttempt) R
 
 	conversation := w.conversationOf(q)
 	if first.Incomplete != "" {
-		conversation += "\nIncomplete answer:" + turnText(clip.Middle(first.Incomplete, maxTurnBytes, " … "), 2*maxTurnBytes)
+		conversation += "\nIncomplete answer:" + turnText(
+			clip.Middle(first.Incomplete, maxTurnBytes, " … "),
+			2*maxTurnBytes,
+		)
 	}
 	if languages := first.Languages; len(languages) > 0 {
 		codes := strings.Join(languages[:min(len(languages), maxDocumentLanguages)], ", ")
-		conversation = "Language of the documents: " + answercheck.SanitizeLine(codes, maxQueryBytes) + "\n" + conversation
+		conversation = "Language of the documents: " + answercheck.SanitizeLine(
+			codes,
+			maxQueryBytes,
+		) + "\n" + conversation
 	}
 	reply, _, err := w.askBriefly(ctx, w.rephraseCall(), llm.NewMessages(rephraseRules, conversation), q.Usage)
 

@@ -115,7 +115,14 @@ func TestAModelThatRepeatsThePromptEndsTheResearch_L6(t *testing.T) {
 		llmtest.Piece(w, q.Messages[1].Content[:40])
 		<-r.Context().Done()
 	})
-	found, err := writer(t, s).Research(t.Context(), Question{Passages: make([]answercheck.Passage, 1)}, &recordingBox{})
+	found, err := writer(
+		t,
+		s,
+	).Research(
+		t.Context(),
+		Question{Passages: make([]answercheck.Passage, 1)},
+		&recordingBox{},
+	)
 	if err != nil || found.Limit != LimitFormat {
 		t.Errorf("%+v, %v", found, err)
 	}

@@ -30,8 +30,11 @@ func (w *Writer) CheckTools(ctx context.Context) error {
 		},
 	}
 	req := llm.Request{
-		Messages: llm.NewMessages("This is a connection test.", `Call the tool query with "test". Then reply `+done+"."),
-		Tools:    []llm.Tool{tool},
+		Messages: llm.NewMessages(
+			"This is a connection test.",
+			`Call the tool query with "test". Then reply `+done+".",
+		),
+		Tools: []llm.Tool{tool},
 	}
 	r := &research{Writer: w, q: Question{Usage: &llm.Usage{}}}
 

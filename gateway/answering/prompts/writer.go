@@ -150,7 +150,12 @@ func (w *Writer) writePart(
 }
 
 // write answers from a prompt.
-func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit func(answercheck.Statement) error) (End, error) {
+func (w *Writer) write(
+	ctx context.Context,
+	q Question,
+	built builtPrompt,
+	emit func(answercheck.Statement) error,
+) (End, error) {
 	r := &answercheck.Reader{}
 	newOutput := func() llm.Output {
 		r = answercheck.NewReader(q.Passages[:built.given], built.mark, answercheck.Style(w.style.Load()), emit)

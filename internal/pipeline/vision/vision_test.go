@@ -36,7 +36,12 @@ func TestK8_ADescriptionIsOneBoundedLine(t *testing.T) {
 		{"**" + noImage + "**", ""},
 		{" ", ""},
 	} {
-		got, err := Describe(t.Context(), client(t, llmtest.Start(t, c.reply)), Picture{Image: pipeline.Image{Data: llmtest.PNG(10), MediaType: "image/png"}}, nil)
+		got, err := Describe(
+			t.Context(),
+			client(t, llmtest.Start(t, c.reply)),
+			Picture{Image: pipeline.Image{Data: llmtest.PNG(10), MediaType: "image/png"}},
+			nil,
+		)
 		if got != c.want || errors.Is(err, ErrPictureRejected) != (c.want == "") {
 			t.Errorf("%.40q becomes %q, %v", c.reply, got, err)
 		}
