@@ -67,9 +67,17 @@ func (p provisioning) put(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_
 		NewID:  strings.ToLower(rand.Text()),
 	}
 
+	var refusal error // it may come with events
 	p.execute(c, h, command{
-		rule: func() ([]kb.Event, error) { return p.tenant.SCIM().Provision(adminOf(h), change, p.cfg.Now()) },
+		rule: func() (events []kb.Event, _ error) {
+			events, refusal = p.tenant.SCIM().Provision(adminOf(h), change, p.cfg.Now())
+			return events, nil
+		},
 		reply: func() *nodev1.TenantReply {
+			if refusal != nil {
+				return errorReply(refusal)
+			}
+
 			stored, _ := p.tenant.SCIM().Find(r.GetIsGroup(), cmp.Or(r.GetId(), change.NewID))
 			result := &nodev1.TenantReply_ScimResource{ScimResource: p.resourceProto(stored, true)}
 			return &nodev1.TenantReply{Result: result}

@@ -129,8 +129,11 @@ func (s *SCIM) Put(by Admin, c SCIMChange, now time.Time) (events []kb.Event, er
 		r.Email = NormalizeEmail(r.Email)
 		r.MemberID, events, err = s.putUser(by, before, r, c.NewID, now)
 	}
-	if err != nil || reflect.DeepEqual(before, r) {
-		return events, err
+	if err != nil {
+		return nil, err
+	}
+	if reflect.DeepEqual(before, r) {
+		return events, nil
 	}
 
 	r.Updated = now

@@ -32,6 +32,9 @@ func checkSCIMKey(giver []Grant, k APIKey) error {
 }
 
 // Provision is [SCIM.Put] for an admin or for a key with [RoleSCIM].
+//
+// Events that come with a refusal must be committed all the same. A provider sends a group's additions and removals in one
+// request, and a refused newcomer must not keep a leaver in the group.
 func (s *SCIM) Provision(by Admin, c SCIMChange, now time.Time) ([]kb.Event, error) {
 	if !HasSCIMRole(by.Grants) {
 		return s.Put(by, c, now)
@@ -43,13 +46,23 @@ func (s *SCIM) Provision(by Admin, c SCIMChange, now time.Time) ([]kb.Event, err
 	}
 	for _, e := range events {
 		if name := s.privilegeGivenBy(e); name != "" {
-			return nil, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			return s.removalsOf(c), apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 				"A key with the role scim cannot give anybody the access of %s, which includes the admin role or all "+
 					"documents. Have an admin make this change, or provision with an admin key.", name).
 				With("required_role", string(RoleAdmin))
 		}
 	}
 	return events, nil
+}
+
+// removalsOf decides only whom a valid change takes out of a group.
+func (s *SCIM) removalsOf(c SCIMChange) []kb.Event {
+	if _, isGroup := s.Find(true, c.Resource.ID); !isGroup {
+		return nil
+	}
+
+	events, _ := s.owner.ChangeGroup(SCIMGroups+c.Resource.ID, nil, s.principalsOf(c.Remove), false)
+	return events
 }
 
 // privilegeGivenBy returns the group or address whose privilege an event would give to somebody, or "".
