@@ -96,6 +96,7 @@ func (p *singleSignOn) matchIdentity(stated *nodev1.Identity, out *nodev1.Person
 	out.Deactivated = match.Member.Deactivated
 	out.ForeignAddress = match.ForeignAddress
 	out.SubjectTaken = match.SubjectTaken
+	out.NotProvisioned = p.tenant.SCIM().RefusesToken(i, match)
 
 	confirmed, isConfirmed := sso.Confirmed(match.Member, now)
 	out.GroupsSuperseded = isConfirmed && i.Own && !i.Issued.After(confirmed.Issued)

@@ -266,9 +266,11 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 	return nil
 }
 
-// IsLockedOut reports whether err refuses a valid credential of a suspended or deleted tenant.
+// IsLockedOut reports whether err refuses a valid credential: its tenant is suspended or deleted, or admits only
+// provisioned people.
 func IsLockedOut(err error) bool {
-	return apierror.Is(err, apierror.ReasonTenantSuspended) || apierror.Is(err, apierror.ReasonTenantDeleted)
+	return apierror.Is(err, apierror.ReasonTenantSuspended) || apierror.Is(err, apierror.ReasonTenantDeleted) ||
+		apierror.Is(err, apierror.ReasonSSORejected)
 }
 
 // IsUnavailable reports whether err is a domain error with code UNAVAILABLE.

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/gateway/membertoken"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -67,6 +68,8 @@ func (auth *Authenticator) checkPerson(person *nodev1.PersonAccess) error {
 		return errDeactivated
 	case person.GetSubjectTaken():
 		return errSubjectTaken
+	case person.GetNotProvisioned():
+		return tenant.NotProvisionedError("you")
 	case person.GetSso() && auth.cfg.Rechecker == nil:
 		return errNoProvider
 	case person.GetUnconfirmed():

@@ -139,3 +139,23 @@ func TestATestSignInWarnsOfEntraGroupNames_M9(t *testing.T) {
 		}
 	}
 }
+
+func TestRequiringSCIMAlsoRefusesTheTokenOfAPersonWhoIsNoMember_M9(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCompany(t, oidctest.Standard), t.Context()
+	c.idp.ChangeAccount("ada", func(a *oidctest.Account) { a.Claims = oidctest.Claims{"roles": []string{"it"}} })
+	c.settings.Roles = map[string]string{"it": "admin"}
+	c.save()
+	token := c.idToken("ada")
+	awaitCaller(t, c.URL, token)
+
+	require := &v1.UpdateSignInPolicyRequest{Policy: &v1.SignInPolicy{RequireScim: new(true)}}
+	_, err := c.as(token).Members.UpdateSignInPolicy(ctx, require)
+	expectReason(t, "her own change", err, apierror.ReasonSSOLockout)
+
+	ok(c.Members.UpdateSignInPolicy(ctx, require))(t)
+	c.awaitCode(token, connect.CodePermissionDenied)
+
+	c.scim("scim").send(201, "POST /Users", `{"userName": "ada@example.com"}`)
+	awaitCaller(t, c.URL, token)
+}

@@ -3,8 +3,10 @@ package members
 import (
 	"context"
 
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -31,6 +33,13 @@ func (s members) UpdateSignInPolicy(
 	}
 	if req.GetPolicy().GetRequireScim() && !s.Allows(kb.FeatureHandovers) {
 		return nil, kb.UpgradeUnfinished()
+	}
+
+	author := caller.FromContext(ctx).Principal
+	isProvidersUser := author.Identity.GetProviderVersion() != 0 && len(author.Identity.GetAddresses()) > 0
+	if req.GetPolicy().GetRequireScim() && isProvidersUser && author.Member == "" {
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSSOLockout,
+			"This would lock you out, because you are not a member. Become one first, or use an admin API key.")
 	}
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateSignInPolicy{UpdateSignInPolicy: req.GetPolicy()}}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 )
 
 // SCIMPolicy says whether a sign-in may add a member whom SCIM has not provisioned.
@@ -42,7 +43,16 @@ func (s *SCIM) repeatPolicy(lost SCIMPolicy) []kb.Event {
 	return s.SetRequired(true, lost.Time)
 }
 
-func notProvisionedError(email string) error {
+// RefusesToken reports whether the policy keeps out the holder of a token. One without any address may be a program's,
+// which SCIM does not provision.
+func (s *SCIM) RefusesToken(i Identity, match Match) bool {
+	isPerson := len(i.Addresses) > 0 || principal.IsAddress(i.Subject)
+	_, hasNamesake := s.owner.members.Find(NormalizeEmail(i.Subject)) // such a token ends with that member
+	return s.policy.Required && i.Own && isPerson && match.Member.ID == "" && !hasNamesake
+}
+
+// NotProvisionedError refuses a person because of the policy.
+func NotProvisionedError(who string) error {
 	return SSORejectedError("Only people whom the identity provider has provisioned can sign in here. "+
-		"Ask an admin to assign %s to this application there.", email)
+		"Ask an admin to assign %s to this application there.", who)
 }

@@ -57,7 +57,7 @@ func (s *SSO) admit(match Match, i Identity, defaultRole Role) (Admission, error
 	}
 
 	if !match.Found && s.owner.scim.IsRequired() {
-		return Admission{}, notProvisionedError(i.Email)
+		return Admission{}, NotProvisionedError(i.Email)
 	}
 
 	a := Admission{Member: match.Member, IsNew: !match.Found}

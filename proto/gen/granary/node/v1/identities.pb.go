@@ -653,9 +653,11 @@ type PersonAccess struct {
 	// The id of a member whose recheck is due.
 	Recheck string `protobuf:"bytes,11,opt,name=recheck,proto3" json:"recheck,omitempty"`
 	// This reply is out of date until that recheck ends, so the gateway should wait for it.
-	AwaitRecheck  bool `protobuf:"varint,12,opt,name=await_recheck,json=awaitRecheck,proto3" json:"await_recheck,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AwaitRecheck bool `protobuf:"varint,12,opt,name=await_recheck,json=awaitRecheck,proto3" json:"await_recheck,omitempty"`
+	// The token is not accepted, because the tenant requires SCIM and the person is no member.
+	NotProvisioned bool `protobuf:"varint,13,opt,name=not_provisioned,json=notProvisioned,proto3" json:"not_provisioned,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PersonAccess) Reset() {
@@ -772,6 +774,13 @@ func (x *PersonAccess) GetAwaitRecheck() bool {
 	return false
 }
 
+func (x *PersonAccess) GetNotProvisioned() bool {
+	if x != nil {
+		return x.NotProvisioned
+	}
+	return false
+}
+
 var File_granary_node_v1_identities_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_identities_proto_rawDesc = "" +
@@ -824,7 +833,7 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\x12A\n" +
 	"\fconfirmation\x18\x03 \x01(\v2\x1d.granary.node.v1.ConfirmationR\fconfirmation\x12\x1a\n" +
 	"\brejected\x18\x04 \x01(\bR\brejected\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\x8d\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xb6\x03\n" +
 	"\fPersonAccess\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12 \n" +
@@ -838,7 +847,8 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\vunconfirmed\x18\n" +
 	" \x01(\bR\vunconfirmed\x12\x18\n" +
 	"\arecheck\x18\v \x01(\tR\arecheck\x12#\n" +
-	"\rawait_recheck\x18\f \x01(\bR\fawaitRecheckB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
+	"\rawait_recheck\x18\f \x01(\bR\fawaitRecheck\x12'\n" +
+	"\x0fnot_provisioned\x18\r \x01(\bR\x0enotProvisionedB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
 
 var (
 	file_granary_node_v1_identities_proto_rawDescOnce sync.Once

@@ -752,7 +752,9 @@ type ChangeGroup struct {
 	Add    []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
 	// Removes all members that are not in add.
-	Replace       bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	// The source cannot list the members for now, so the group admits nobody.
+	Suspend       bool `protobuf:"varint,1600,opt,name=suspend,proto3" json:"suspend,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -811,6 +813,13 @@ func (x *ChangeGroup) GetRemove() []string {
 func (x *ChangeGroup) GetReplace() bool {
 	if x != nil {
 		return x.Replace
+	}
+	return false
+}
+
+func (x *ChangeGroup) GetSuspend() bool {
+	if x != nil {
+		return x.Suspend
 	}
 	return false
 }
@@ -13819,12 +13828,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05count\x18\x01 \x01(\x05R\x05count\x12\x1e\n" +
 	"\n" +
 	"candidates\x18\x02 \x03(\tR\n" +
-	"candidates\"g\n" +
+	"candidates\"\x82\x01\n" +
 	"\vChangeGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
 	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\"j\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12\x19\n" +
+	"\asuspend\x18\xc0\f \x01(\bR\asuspend\"j\n" +
 	"\x11CheckReplacedText\x12\x1f\n" +
 	"\vdocument_id\x18\x01 \x01(\tR\n" +
 	"documentId\x12\x18\n" +
