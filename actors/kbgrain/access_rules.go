@@ -122,15 +122,8 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	out.Rule = a.ruleProto(shown)
 	out.Folder = wire.DocumentFolder(a.kb, d)
 	out.FolderRules = wire.FolderRulesProto(policy, d.FolderRules())
-	out.Explanation = describeFolderDecision(
-		policy,
-		reader,
-		d,
-		describeDecision(out),
-	) + describeOtherHolder(
-		reader,
-		out,
-	)
+	out.Explanation = describeFolderDecision(policy, reader, d, describeDecision(out))
+	out.Explanation += describeOtherHolder(reader, out)
 	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
 }
 

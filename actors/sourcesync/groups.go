@@ -120,7 +120,7 @@ func (g *groupSync) store(id string) ([]string, error) {
 	for attempt := 1; g.m.waitIfThrottled(problem, attempt); attempt++ {
 		members, problem = g.read(id)
 	}
-	refused, err := g.replace(id, members)
+	refused, err := g.replace(id, members, problem != nil)
 	if refused != nil {
 		members = nil
 		problem = apierror.Errorf(
@@ -129,7 +129,7 @@ func (g *groupSync) store(id string) ([]string, error) {
 			"%s",
 			describeError(refused).Message,
 		)
-		refused, err = g.replace(id, nil)
+		refused, err = g.replace(id, nil, true)
 		if !apierror.Is(refused, apierror.ReasonTooMany) { // otherwise the group does not exist
 			err = cmp.Or(err, refused)
 		}
@@ -157,7 +157,7 @@ func (g *groupSync) read(id string) ([]string, error) {
 	return slices.DeleteFunc(g.convertPrincipals(members), func(p string) bool { return p == kb.Everyone }), nil
 }
 
-func (g *groupSync) replace(id string, members []string) (refused, err error) {
+func (g *groupSync) replace(id string, members []string, suspend bool) (refused, err error) {
 	if err := g.m.ctx.Err(); err != nil { // the members are missing because of the cancellation
 		return nil, err
 	}
@@ -166,6 +166,7 @@ func (g *groupSync) replace(id string, members []string) (refused, err error) {
 			Group:   id,
 			Add:     members,
 			Replace: true,
+			Suspend: suspend,
 		}}})
 	return refused, err
 }

@@ -26,6 +26,9 @@ func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 	var decided []kb.Event
 	g.execute(c, h, command{
 		rule: func() (_ []kb.Event, err error) {
+			if r.GetSuspend() {
+				return g.tenant.SuspendGroup(r.GetGroup())
+			}
 			decided, err = g.tenant.ChangeGroup(r.GetGroup(), add, r.GetRemove(), r.GetReplace())
 			return decided, err
 		},

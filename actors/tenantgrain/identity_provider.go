@@ -2,6 +2,7 @@ package tenantgrain
 
 import (
 	"fmt"
+	"strings"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -52,6 +53,13 @@ func (p *singleSignOn) setProvider(c grain.Call, h *nodev1.Header, op *nodev1.Te
 			if waiting > 0 {
 				warnings = append(warnings, fmt.Sprintf("Members who are linked to their previous account cannot use "+
 					"single sign-on: %d. Remove those who have left, and then run granary member relink --all.", waiting))
+			}
+			if subjects := sso.SubjectsPassingTo(provider.Issuer); len(subjects) > 0 {
+				warnings = append(
+					warnings,
+					fmt.Sprintf("These subjects have roles, and may be other people at the new "+
+						"provider: %.500s. If so, run granary role revoke.", strings.Join(subjects, ", ")),
+				)
 			}
 			return warnings
 		},

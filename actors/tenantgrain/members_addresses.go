@@ -33,7 +33,7 @@ func earlierHolders(t *tenant.Tenant, m tenant.Member) (out []*granaryv1.Earlier
 			Principal: period.Name(),
 			EndTime:   wire.Timestamp(period.Until),
 			Member:    owner.Email,
-			Vacant:    period.Holder == "" && !period.Since.IsZero(),
+			Vacant:    period.IsVacancy(),
 		})
 	}
 	return out

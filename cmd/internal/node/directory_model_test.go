@@ -27,7 +27,8 @@ type employee struct {
 	isContractor bool // SCIM has them in the group
 	isNested     bool // only their sign-in states its id
 
-	subject string // "" until they have signed in
+	subject   string // "" until they have signed in
+	isRemoved bool   // an admin has removed their member
 }
 
 func (e *employee) address() string { return e.nickname + "@example.com" }

@@ -93,20 +93,24 @@ func (m *directoryModel) remove(e *employee) {
 	ok(m.Members.DeleteMember(m.t.Context(), &v1.DeleteMemberRequest{Name: e.address()}))(m.t)
 	e.user, e.isContractor = "", false
 	delete(m.subjects, e.subject) // its conversations are erased
+	e.isRemoved = true
 	m.check(e)
 }
 
 // comeBack activates a leaver, often under a new name.
 func (m *directoryModel) comeBack(e *employee) {
-	// Without a user or a linked member, nothing says that this is the same person. They start afresh.
+	// Without a user, a known account or Okta's id on a member, nothing says that this is the same person.
 	at := slices.Index(m.people, e)
-	isKnown := e.user != "" || m.subjects[e.subject] == e
+	isKnown := e.user != "" || e.subject != "" || !m.isEntra && !e.isRemoved
 	if !m.takeNickname(e) {
 		return
 	}
 	if !isKnown {
 		e = &employee{account: e.account, nickname: e.nickname, held: e.held, user: e.user}
 		m.people[at] = e
+	}
+	if e.isRemoved {
+		e.subject, e.isRemoved = "", false
 	}
 
 	m.note(e, "comes back")

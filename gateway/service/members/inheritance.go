@@ -13,9 +13,15 @@ import (
 // describeAllowedDocuments tells what a new member gets of the documents whose rules already allow their address.
 func (s members) describeAllowedDocuments(ctx context.Context, m *v1.Member) (warnings []string) {
 	email := m.GetEmail()
-	if len(m.GetEarlierHolders()) > 0 {
-		return []string{fmt.Sprintf("The address had an earlier holder, whose documents the member does not get. "+
+	if holders := m.GetEarlierHolders(); len(holders) > 0 {
+		warnings = []string{fmt.Sprintf("The address had an earlier holder, whose documents the member does not get. "+
 			"If this is the same person, run: granary member move-grants %s %[1]s", email)}
+
+		if last := holders[len(holders)-1]; last.GetVacant() {
+			warnings = append(warnings, fmt.Sprintf("To give them only what was granted since that holder left, run: "+
+				"granary member move-grants '%s' %s", last.GetPrincipal(), email))
+		}
+		return warnings
 	}
 
 	var places []string

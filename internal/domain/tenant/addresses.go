@@ -16,7 +16,7 @@ import (
 // Invariants:
 //
 //   - A period ends when a member gives up an address, and again when the next one gets it. What is granted in between
-//     may be meant for either, and goes to neither.
+//     may be meant for either, and goes to neither, unless they turn out to be one person.
 //   - No period is forgotten, because a rule may name it.
 //   - In an allow list, a plain address means its first period. In a group, it means the present one.
 type Addresses struct {
@@ -38,7 +38,10 @@ type Period struct {
 	Holder  string    `json:"holder,omitempty"` // the id of the member, if there was one
 
 	Owner string    `json:"owner,omitempty"` // the id of the member who has its grants
-	Moved time.Time `json:"moved,omitzero"`  // when Owner last changed
+	Moved time.Time `json:"moved,omitzero"`  // when Owner or Accounts last changed
+
+	// Accounts has the digests of a removed owner's accounts, with which they get the grants back.
+	Accounts []string `json:"accounts,omitempty"`
 }
 
 // Name returns the principal that names the period wherever it is stated.
@@ -46,6 +49,18 @@ func (p Period) Name() string { return principal.Until(kb.UserPrefix+p.Address, 
 
 // StoredName returns the principal that rules got during the period.
 func (p Period) StoredName() string { return principal.Since(kb.UserPrefix+p.Address, p.Since) }
+
+// IsVacancy reports whether the period lies between two holders.
+func (p Period) IsVacancy() bool { return p.Holder == "" && !p.Since.IsZero() }
+
+func (p Period) is(other Period) bool {
+	return p.Address == other.Address && p.Until.Equal(other.Until)
+}
+
+func (p Period) movedTo(member string, now time.Time) Period {
+	p.Owner, p.Moved, p.Accounts = member, now, nil
+	return p
+}
 
 // PeriodSet ends a period of an address, or gives its grants to another member.
 type PeriodSet struct {
@@ -115,8 +130,7 @@ func (a *Addresses) MoveGrants(by Admin, from string, to Member, now time.Time) 
 
 	for _, p := range chosen {
 		if p.Owner != to.ID {
-			p.Owner, p.Moved = to.ID, now
-			events = append(events, &PeriodSet{Period: p})
+			events = append(events, &PeriodSet{Period: p.movedTo(to.ID, now)})
 		}
 	}
 	return events, nil
@@ -147,10 +161,7 @@ func (a *Addresses) store(p Period) {
 	at, found := a.find(p)
 	if found {
 		old := all[at]
-		a.owned[old.Owner] = slices.DeleteFunc(
-			slices.Clone(a.owned[old.Owner]),
-			func(o Period) bool { return o == old },
-		)
+		a.owned[old.Owner] = slices.DeleteFunc(slices.Clone(a.owned[old.Owner]), old.is)
 		all = slices.Delete(all, at, at+1)
 	} else {
 		a.count++
@@ -168,39 +179,4 @@ func (a *Addresses) repeat(p Period) []kb.Event {
 		return nil
 	}
 	return []kb.Event{&PeriodSet{Period: p}}
-}
-
-// IsSourceGroup reports whether a connector's source decides who is in a group.
-func IsSourceGroup(id string) bool {
-	return kb.IsConnectorGroup(id) && !strings.HasPrefix(id, AccountGroups) && !strings.HasPrefix(id, SCIMGroups)
-}
-
-// qualifyMemberships keeps the groups of sources with a period that ends. The other groups move or end with the member.
-func (a *Addresses) qualifyMemberships(p Period) {
-	groups := &a.owner.groups
-	for _, id := range a.owner.groupsWithPrefix(p.Address, "") {
-		if IsSourceGroup(id) {
-			groups.apply(id, without([]string{p.Name()}, groups.members[id]), []string{kb.UserPrefix + p.Address})
-		}
-	}
-}
-
-// keepHolders returns the sorted members that a source states for a group. An address that it has listed since before a
-// handover keeps its holder.
-func keepHolders(stated, members []string) []string {
-	var kept, replaced []string
-	for _, m := range members {
-		if !principal.IsQualified(m) {
-			continue
-		}
-		if _, isStated := slices.BinarySearch(stated, principal.Unqualified(m)); isStated {
-			kept, replaced = append(kept, m), append(replaced, principal.Unqualified(m))
-		}
-	}
-	if len(kept) == 0 {
-		return stated
-	}
-
-	slices.Sort(replaced)
-	return union(without(stated, without(replaced, members)), kept)
 }

@@ -1,7 +1,10 @@
 package tenant
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -18,10 +21,9 @@ func (t *Tenant) WithHandovers(events []kb.Event, now time.Time) []kb.Event {
 		case *MemberAdded:
 			h.take(e.Member.Email, e.Member.ID)
 		case *MemberRemoved:
-			h.end(e.Email, e.ID)
-			if e.mergedInto != "" {
-				h.merge(e.ID, e.mergedInto)
-			}
+			h.remove(e)
+		case *IdentityRecorded:
+			h.giveBack(e)
 		case *MemberAddressChanged:
 			m, _ := t.members.FindID(e.ID)
 			h.end(m.Email, e.ID)
@@ -70,8 +72,8 @@ func (h *handovers) take(address, member string) {
 	}
 
 	last := h.addresses.last(address)
-	isReused := last.Holder != member
-	if last.Address == "" { // release 0.7.0 recorded no periods
+	isReused := last.Holder != member && last.Holder != "" // else a withdrawn invitation has ended the vacancy
+	if last.Address == "" {                                // release 0.7.0 recorded no periods
 		isReused = slices.ContainsFunc(h.addresses.owner.members.list, func(m Member) bool {
 			return m.ID != member && slices.Contains(m.FormerEmails, address)
 		})
@@ -81,12 +83,72 @@ func (h *handovers) take(address, member string) {
 	}
 }
 
-// merge gives one member the grants of another, who has turned out to be the same person.
-func (h *handovers) merge(from, to string) {
-	h.decided = append(h.decided, h.addresses.owned[from]...)
-	for i, p := range h.decided {
-		if p.Owner == from {
-			h.decided[i].Owner, h.decided[i].Moved = to, h.now
+// remove ends the period of a member who is removed, and notes how to recognize them if they return.
+func (h *handovers) remove(e *MemberRemoved) {
+	t := h.addresses.owner
+	m, _ := t.members.FindID(e.ID)
+
+	// To withdraw an invitation leaves the address as it was before. Nobody has come, so nobody leaves.
+	if m.isUnused() && !m.Deactivated && !t.scim.IsProvisioned(m) && m.FormerSCIMUser == "" {
+		return
+	}
+	h.end(e.Email, e.ID)
+
+	var accounts []string
+	for _, i := range m.Identities {
+		if i.isLinked() && !strings.Contains(i.Account, "@") { // an address passes on, and proves nothing
+			accounts = append(accounts, i.digest())
 		}
 	}
+
+	for _, p := range slices.Concat(h.addresses.owned[e.ID], h.decided) {
+		switch {
+		case p.Owner != e.ID:
+		case e.mergedInto != "":
+			h.set(p.movedTo(e.mergedInto, h.now))
+		case len(accounts) > 0:
+			p.Accounts, p.Moved = accounts, h.now
+			h.set(p)
+		}
+	}
+}
+
+// giveBack returns the grants of a removed member when their account is linked again.
+func (h *handovers) giveBack(e *IdentityRecorded) {
+	if h.addresses.owner.members.index[e.Identity.key()] != "" {
+		return
+	}
+
+	digest := e.Identity.digest()
+	isTheirs := func(p Period) bool { return slices.Contains(p.Accounts, digest) }
+
+	// If nobody else has had their address, what was granted while they were away is theirs too.
+	history := slices.Concat(h.addresses.periods[e.Email], h.decided)
+	history = slices.DeleteFunc(history, func(p Period) bool { return p.Address != e.Email })
+	if n := len(history); n > 1 && isTheirs(history[n-2]) && history[n-1].IsVacancy() && history[n-1].Owner == "" {
+		h.set(history[n-1].movedTo(e.ID, h.now))
+	}
+
+	for _, periods := range h.addresses.periods {
+		for _, p := range periods {
+			if isTheirs(p) {
+				h.set(p.movedTo(e.ID, h.now))
+			}
+		}
+	}
+}
+
+// set decides a period, in the place of what this decision has said about it so far.
+func (h *handovers) set(p Period) {
+	if at := slices.IndexFunc(h.decided, p.is); at >= 0 {
+		h.decided[at] = p
+	} else {
+		h.decided = append(h.decided, p)
+	}
+}
+
+// digest recognizes an account without naming it.
+func (i Identity) digest() string {
+	sum := sha256.Sum256([]byte(i.key()))
+	return hex.EncodeToString(sum[:16])
 }

@@ -35,6 +35,14 @@ func TestASourcesGroupKeepsTheHolderThatItHasListedAllAlong_M9_M7(t *testing.T) 
 	tm.expectMatch(kingEmail, "group:"+channel, true, true)
 	tm.expectMatch(adaEmail, "group:"+channel, false, true)
 
+	for range 2 {
+		tm.commit(tm.tenant.SuspendGroup(channel))
+		tm.expectMatch(kingEmail, "group:"+channel, false, false)
+	}
+	list("user:" + adaEmail)
+	tm.expectMatch(kingEmail, "group:"+channel, true, true)
+	tm.expectMatch(adaEmail, "group:"+channel, false, true)
+
 	list()
 	list("user:" + adaEmail)
 	tm.expectMatch(kingEmail, "group:"+channel, false, false)
@@ -89,5 +97,76 @@ func TestALaterProviderHasSubjectsOfItsOwn_M9(t *testing.T) {
 	next := sso.DataSubject(Identity{Own: true, Issuer: "next", Subject: "7"})
 	if erased := sso.LaterSubjects("7"); first != "7" || next == "7" || !slices.Equal(erased, []string{next}) {
 		t.Errorf("the subjects are %s and %s, and an erasure adds %v", first, next, erased)
+	}
+}
+
+func TestAnotherProviderIsToldWhichSubjectsHaveRoles_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	for _, subject := range []string{"7", adaEmail, "group:IT"} {
+		tm.apply(tm.tenant.Bind(adminNamed("root").Grants, Binding{Subject: subject, Grant: Grant{Role: RoleAdmin}}))
+	}
+
+	same, next := tm.tenant.SSO().SubjectsPassingTo("idp"), tm.tenant.SSO().SubjectsPassingTo("next")
+	if len(same) > 0 || !slices.Equal(next, []string{"7"}) {
+		t.Errorf("the same issuer has %v, and another %v", same, next)
+	}
+}
+
+func (tm *team) remove(address string) {
+	tm.Helper()
+	tm.commit(tm.tenant.Members().RemoveMember(tm.member(address)), nil)
+}
+
+// grantTo returns the entry that a new rule would get.
+func (tm *team) grantTo(address string) string {
+	return tm.tenant.Addresses().Handovers().Present("user:" + address)
+}
+
+func (tm *team) expectGrants(address string, want bool, entries ...string) {
+	tm.Helper()
+	r, _ := tm.tenant.SSO().Expand([]string{"user:" + address}, nil, tm.now)
+	for _, entry := range entries {
+		if slices.Contains(r.Principals, entry) != want {
+			tm.Errorf("%s and %s: want %t, allowed as %v", address, entry, want, r.Principals)
+		}
+	}
+}
+
+func (tm *team) addMember(id, address string) {
+	tm.Helper()
+	m := Member{ID: id, Email: address}
+	tm.commit(tm.tenant.Members().AddMember(adminNamed("root"), m, []Grant{{Role: RoleViewer}}, nil))
+}
+
+func TestAnInvitationThatIsSentAgainKeepsItsGrants_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	tm.commit(tm.signOn("u1", adaEmail))
+	tm.remove(adaEmail)
+
+	for _, address := range []string{adaEmail, kingEmail} {
+		tm.addMember("first "+address, address)
+		welcome := tm.grantTo(address)
+		tm.remove(address)
+		tm.addMember("second "+address, address)
+		tm.expectGrants(address, true, welcome)
+	}
+	tm.expectGrants(adaEmail, false, "user:"+adaEmail)
+}
+
+func TestARemovedMembersAccountGetsItsGrantsBack_M9(t *testing.T) {
+	for _, isMoved := range []bool{false, true} {
+		tm := newProvisionedTeam(t)
+		tm.addMember("ada", adaEmail)
+		tm.addMember("heir", kingEmail)
+		tm.commit(tm.signOn("u1", adaEmail))
+		payslip := tm.grantTo(adaEmail)
+		tm.remove(adaEmail)
+		meanwhile := tm.grantTo(adaEmail)
+
+		if isMoved {
+			tm.commit(tm.tenant.Addresses().MoveGrants(adminNamed("root"), adaEmail, tm.member(kingEmail), tm.now))
+		}
+		tm.commit(tm.signOn("u1", adaEmail))
+		tm.expectGrants(adaEmail, !isMoved, payslip, meanwhile)
 	}
 }

@@ -54,6 +54,11 @@ type Member struct {
 	History    []AccountEvent `json:"history,omitempty"` // oldest first
 }
 
+// isUnused reports whether nobody has ever acted as the member.
+func (m Member) isUnused() bool {
+	return len(m.Identities)+len(m.TokenSubjects) == 0 && m.PasswordHash == "" && m.LastSignIn.IsZero()
+}
+
 // Invitation is the stored form of an invitation or reset link.
 type Invitation struct {
 	Digest  string    `json:"digest"` // of the link's token

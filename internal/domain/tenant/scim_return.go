@@ -1,6 +1,8 @@
 package tenant
 
 import (
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -29,11 +31,36 @@ func (s *SCIM) isPersonID(key string, account Identity) bool {
 	return key == account.Account || s.hasPreset(presetOkta)
 }
 
+var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// isPermanentID reports whether an externalId is known not to pass to a newcomer, without an account to compare it with.
+func (s *SCIM) isPermanentID(id string) bool {
+	return uuidPattern.MatchString(id) || id != "" && s.hasPreset(presetOkta) && !principal.IsAddress(id)
+}
+
+// isAnotherEmployee reports whether two states of a user have different employee numbers.
+func isAnotherEmployee(before, after SCIMResource) bool {
+	a, b := before.employeeNumber(), after.employeeNumber()
+	return a != "" && b != "" && a != b
+}
+
+func (r SCIMResource) employeeNumber() string {
+	var user struct {
+		Enterprise struct {
+			Number string `json:"employeeNumber"`
+		} `json:"urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"`
+	}
+	_ = json.Unmarshal([]byte(r.Attributes), &user) // the attribute is optional
+	return user.Enterprise.Number
+}
+
 // keepsMember reports whether a deactivated member stays that of a user whom the provider changes.
 func (s *SCIM) keepsMember(m Member, before, r SCIMResource) bool {
 	account, _ := m.ownIdentity()
 
 	switch {
+	case !account.isLinked() && !s.isPermanentID(before.ExternalID) && isAnotherEmployee(before, r):
+		return false
 	case before.ExternalID == "" || r.ExternalID == "" || r.ExternalID == before.ExternalID:
 		return true
 	case r.ExternalID == account.Account:
@@ -48,8 +75,8 @@ func (s *SCIM) keepsMember(m Member, before, r SCIMResource) bool {
 	return !strings.EqualFold(r.Name, before.Name)
 }
 
-// findUnprovisioned returns the member whom a new user describes: the one whose account it names, or the active one
-// with its address or userName.
+// findUnprovisioned returns the member whom a new user describes: the one whose account or deleted user it names, or
+// the active one with its address or userName.
 func (s *SCIM) findUnprovisioned(r SCIMResource) (Member, bool) {
 	members := &s.owner.members
 
@@ -57,6 +84,13 @@ func (s *SCIM) findUnprovisioned(r SCIMResource) (Member, bool) {
 		account := Identity{Own: true, Issuer: p.Issuer, Account: r.ExternalID}
 		if m, found := members.Find(members.index[account.key()]); found && s.mayTakeUser(m) {
 			return m, true
+		}
+	}
+
+	if s.isPermanentID(r.ExternalID) {
+		hadUser := func(m Member) bool { return m.FormerSCIMUser == r.ExternalID && s.mayTakeUser(m) }
+		if at := slices.IndexFunc(members.list, hadUser); at >= 0 {
+			return members.list[at], true
 		}
 	}
 
@@ -83,8 +117,7 @@ func (s *SCIM) findDouble(i Identity) (m, double Member, found bool) {
 
 	double, _ = s.owner.sso.memberStatedBy(i)
 	user := s.UserOf(double)
-	isUnused := len(double.Identities) == 0 && double.PasswordHash == "" && double.LastSignIn.IsZero()
-	if user.ID == "" || double.Deactivated || !isUnused {
+	if user.ID == "" || double.Deactivated || !double.isUnused() {
 		return m, double, false
 	}
 

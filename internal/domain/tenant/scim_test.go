@@ -108,3 +108,35 @@ func TestARestoredTenantStaysInStepWithItsProvider_M9(t *testing.T) {
 		t.Errorf("she is still %v", reader.Principals)
 	}
 }
+
+func TestOnlyAPermanentIDBringsBackAUserWhoNeverSignedIn_M9(t *testing.T) {
+	for id, want := range map[string]bool{"ada": false, "0b5c7a1e-93d2-4f60-8a41-6c2e9d7f3b10": true} {
+		tm, ada := newProvisionedTeam(t), SCIMResource{Name: adaEmail, Email: adaEmail, ExternalID: id}
+		user := tm.provision(ada)
+		before := tm.member(adaEmail)
+		tm.apply(tm.tenant.SCIM().Delete(false, user.ID, tm.now))
+
+		tm.provision(ada)
+		if m := tm.member(adaEmail); (m.ID == before.ID) != want || m.Deactivated {
+			t.Errorf("%s: %+v", id, m)
+		}
+	}
+}
+
+func TestAnotherEmployeeNumberIsAnotherPersonBeforeTheFirstSignIn_M9(t *testing.T) {
+	const attributes = `{"urn:ietf:params:scim:schemas:extension:enterprise:2.0:User": {"employeeNumber": %q}}`
+
+	for number, isSame := range map[string]bool{"17": true, "": true, "18": false} {
+		tm := newProvisionedTeam(t)
+		user := SCIMResource{Name: adaEmail, Email: adaEmail, ExternalID: "ada"}
+		user.Inactive, user.Attributes = true, fmt.Sprintf(attributes, "17")
+		user = tm.provision(user)
+		before := tm.member(adaEmail)
+
+		user.Inactive, user.Attributes = false, fmt.Sprintf(attributes, number)
+		tm.provision(user)
+		if m := tm.member(adaEmail); (m.ID == before.ID) != isSame {
+			t.Errorf("%q: %+v", number, m)
+		}
+	}
+}

@@ -58,3 +58,22 @@ func (s *SSO) LaterSubjects(subject string) (all []string) {
 	}
 	return all
 }
+
+// SubjectsPassingTo returns the subjects whose roles would go to whoever has the same subject at another issuer. They are
+// not revoked, because a provider that only moves keeps its subjects, and a binding may be for an issuer of the server.
+func (s *SSO) SubjectsPassingTo(issuer string) (subjects []string) {
+	isReplacing := slices.ContainsFunc(s.retired, func(old string) bool { return old != issuer })
+	if s.provider != nil {
+		isReplacing = s.provider.Issuer != issuer
+	}
+	if !isReplacing {
+		return nil
+	}
+
+	for _, b := range s.owner.bindings {
+		if !b.Group && !principal.IsAddress(b.Subject) {
+			subjects = append(subjects, b.Subject)
+		}
+	}
+	return slices.Compact(subjects)
+}
