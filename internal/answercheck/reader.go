@@ -47,7 +47,7 @@ func NewReader(passages []Passage, mark string, known Style, emit func(Statement
 }
 
 // Continue makes the output the rest of an answer that has these statements. Many models start again from the
-// beginning, so statements that repeat them are left out until the first new one.
+// beginning, so statements that repeat them are left out until it cites something new.
 func (r *Reader) Continue(statements []string) {
 	r.said = make(map[string]bool)
 	for _, s := range statements {
@@ -56,7 +56,7 @@ func (r *Reader) Continue(statements []string) {
 }
 
 func (r *Reader) isRepeated(written string) bool {
-	return r.Emitted == 0 && len(r.said) > 0 && r.said[wording(written)]
+	return r.Cited == 0 && len(r.said) > 0 && r.said[wording(written)]
 }
 
 // wording returns the words of a statement, without citations and markup.
@@ -67,7 +67,7 @@ func wording(statement string) string {
 
 // Add processes a fragment. It returns the error of emit, or [llm.ErrStop].
 func (r *Reader) Add(piece string) error {
-	if r.Refused {
+	if r.Refused && r.begun {
 		return stopIfWordy(piece)
 	}
 	if r.waiting.IsZero() {
@@ -90,8 +90,17 @@ func (r *Reader) Add(piece string) error {
 	text = strings.TrimSuffix(withPlainRefusal(text), `\`) // the fragment may end inside the escape
 	switch {
 	case strings.HasPrefix(text, NoAnswer):
+		// The first line shows whether the model refuses the question, or names an open part before it answers.
 		r.Refused = true
-		return stopIfWordy(text[len(NoAnswer):])
+		line, _, isWhole := strings.Cut(text, "\n")
+		if !isWhole && mayBecomeLabel.MatchString(line[len(NoAnswer):]) {
+			return nil
+		}
+		if _, namesPart := withLabelFirst(line); !namesPart {
+			r.begun = true
+			return stopIfWordy(text[len(NoAnswer):])
+		}
+		r.Refused = false
 	case strings.HasPrefix(NoAnswer, text),
 		mayThink.MatchString(text),
 		llm.OpeningTag.MatchString(text),
@@ -196,6 +205,7 @@ func (r *Reader) statements(written []string) error {
 		plain := withPlainRefusal(w)
 		isUnanswered := r.check.refuses(plain)
 		if isUnanswered {
+			plain, _ = withLabelFirst(citedMark.ReplaceAllString(plain, "$1"))
 			if r.Cited == 0 && !r.Partial && !marksPart(plain) {
 				r.Refused = true
 				return llm.ErrStop

@@ -2,6 +2,7 @@ package answercheck
 
 import (
 	"slices"
+	"strings"
 )
 
 // Statement is a part of an answer: a sentence, a table, a block of code.
@@ -50,10 +51,13 @@ func (s *Statement) Renumber(offset int) {
 	}
 }
 
-// StartParagraph puts an empty line before the text.
-func (s *Statement) StartParagraph() {
-	s.Text = "\n\n" + s.Text
+// StartParagraph puts an empty line between the previous statement and the text.
+func (s *Statement) StartParagraph(previous string) {
+	lineEnds := len(previous) - len(strings.TrimRight(previous, "\n"))
+	missing := max(0, 2-lineEnds)
+
+	s.Text = strings.Repeat("\n", missing) + s.Text
 	for i := range s.rows {
-		s.rows[i].line += 2
+		s.rows[i].line += int32(missing)
 	}
 }

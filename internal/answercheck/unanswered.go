@@ -32,8 +32,32 @@ var (
 		`(?m)(?:\|[^|\n]*|[\pL\pM\pN)"”'?][*_ ]*[:：?？–—-]|^(?:#+ |\*\*).*\n)[\s*_` + "`" + `]*` + NoAnswer,
 	)
 	// wholeLabel matches the labels that models put before any reply.
-	wholeLabel = lazyregexp.New(`(?i)^[\s#*_]*(?:final )?(?:answer|response|reply)[\s*_:]*` + NoAnswer)
+	wholeLabel = lazyregexp.New(`(?i)^[\s#*_]*(?:final |short )?(?:answer|response|reply|` +
+		`antwort|antwoord|réponse|respuesta|resposta|risposta|ответ|回答|答案)[\s\p{Zs}*_:：]*` + NoAnswer)
+
+	// citedMark matches the word of a refusal with the citations that some models put after everything.
+	citedMark = lazyregexp.New(`(` + NoAnswer + "[*_`.。]*)(?:[ ,]*(?:" + Citations.String() + `))+`)
+
+	// markBeforeLabel matches a line such as "NO_ANSWER: price in Oslo". A label is short, and no sentence.
+	markBeforeLabel = lazyregexp.New(`^[*_]*` + NoAnswer + `[*_]* ?[:：][*_ ]*(\pL` + labelText + `)(\s*)$`)
+	// mayBecomeLabel matches what follows the word of a refusal in such a line, while that arrives.
+	mayBecomeLabel = lazyregexp.New(`^[*_]* ?(?:[:：][*_ ]*` + labelText + `)?$`)
+	// excuse matches the words of a reason for a refusal, which names no part of the question.
+	excuse = lazyregexp.New(
+		`(?i)\b(?:not?|none|nothing|insufficient|passage[sn]?|nichts?|keine?|pas|aucune?)\b|n['’]t\b`,
+	)
 )
+
+const labelText = `[\pL\pM\pN ,'’()-]{0,60}`
+
+// withLabelFirst turns "NO_ANSWER: Oslo" into "Oslo: NO_ANSWER", and reports whether a line has that form.
+func withLabelFirst(line string) (string, bool) {
+	m := markBeforeLabel.FindStringSubmatch(line)
+	if m == nil || excuse.MatchString(m[1]) {
+		return line, false
+	}
+	return strings.TrimSpace(m[1]) + ": " + NoAnswer + m[2], true
+}
 
 // marksPart reports whether a statement refuses only a part of the question, as in "Oslo: NO_ANSWER". Otherwise the
 // citations that follow it would only explain the refusal.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -64,15 +65,17 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 	checker, limit, before := q.newFigureChecker(), q.MaxTokens, q.Usage.Output
 	images := newImagePicker(q, w.config.MaxImages)
 
+	previous := strings.Join(q.Begun, "")
 	for parts := 1; ; parts++ {
-		separate := all.Cited+all.Uncited+len(q.Begun) > 0
+		separate := previous != ""
 		end, given, err := w.writePart(ctx, q, images, func(s answercheck.Statement) error {
 			s.Unsupported = checker.Unsupported(s, q.offset)
 			s.Renumber(q.offset)
 			if separate {
-				s.StartParagraph()
+				s.StartParagraph(previous)
 				separate = false
 			}
+			previous = s.Text
 			return emit(s)
 		})
 		if err != nil {
