@@ -35,7 +35,7 @@ func (j *Job) check(plan prompts.Plan, written *draft) *v1.AnswerEnd {
 
 // isDoubtful reports whether an answer may be the LLM's own knowledge with a false citation. A doubtful search alone does
 // not say so: it also precedes the right answers to long questions, and to those for a page or a count. But these take
-// most of their words from the passages.
+// many of their words from the passages.
 func (d *draft) isDoubtful() bool {
 	c := d.context
 	if !c.search.GetDoubtful() || len(d.cited) == 0 || c.steps > 0 || c.Required > 0 {
@@ -44,7 +44,7 @@ func (d *draft) isDoubtful() bool {
 
 	var sources, said strings.Builder
 	for _, h := range d.cited {
-		if h.GetDocument() == "" { // a count or a calculation has few words
+		if h.GetDocument() == "" || h.GetFigure() != nil { // a count, a calculation or a picture has few words
 			return false
 		}
 		sources.WriteString(tools.Title(h) + typedmeta.PassageOf(h))
@@ -61,5 +61,9 @@ func (d *draft) isDoubtful() bool {
 	}
 	all := shinglesOf(said.String())
 	unknown := slices.DeleteFunc(slices.Clone(all), func(shingle string) bool { return known[shingle] })
-	return len(unknown) > len(all)/2
+	return float64(len(unknown)) > maxUnknownShare*float64(len(all))
 }
+
+// maxUnknownShare lies between a paraphrase, of which about half is new, and an invention, which shares up to a sixth with
+// any passage by chance.
+const maxUnknownShare = 0.75
