@@ -18,6 +18,7 @@ type draft struct {
 	statements []*v1.AnswerStatement
 	held       []*v1.AnswerStatement // the last of them, which the listener has not got
 	cited      []*v1.Hit
+	admitsGap  bool // see [admitsGap]
 
 	end       *v1.AnswerEnd
 	isPartial bool   // it answers a part of the question, and says that another is open
@@ -59,6 +60,7 @@ func (d *draft) add(checked answercheck.Statement) {
 	s := statementOf(checked, d.context.Hits)
 	d.statements = append(d.statements, s)
 	d.held = append(d.held, s)
+	d.admitsGap = d.admitsGap || admitsGap(s)
 
 	for _, n := range checked.Passages {
 		if h := d.context.Hits[n-1]; !slices.Contains(d.cited, h) {
@@ -109,7 +111,9 @@ func (d *draft) conclude(end prompts.End) {
 		d.end.Message = "The answer cites no sources and may be hallucinated."
 	default:
 		d.end.Outcome = v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED
-		d.isPartial = end.Partial
+
+		// What one part of a long document lacks, another may have.
+		d.isPartial = end.Partial || d.admitsGap && c.Required == 0
 	}
 }
 

@@ -20,3 +20,22 @@ func isProseRefusal(s *v1.AnswerStatement) bool {
 	start := proseRefusal.FindString(s.GetText())
 	return s.GetUncited() && start != "" && !goesOn.MatchString(s.GetText()[len(start):])
 }
+
+// admission matches the ways in which models say, beside an answer, that their passages lack something: in English,
+// German, French and Spanish. "Documents" needs a verb of saying, because an answer may be about documents.
+var admission = lazyregexp.New(`(?i)` +
+	`\b(?:passages?|documents|context|sources|excerpts)(?: provided)? (?:(?:do|does)(?: not|n.t) (?:\w+ly )?` +
+	`(?:say|answer|mention|specify|state|(?:contain|provide|include|give) (?:\w+ )?(?:information|details))|says? nothing)\b|` +
+	`(?:\bnot?|n.t) (?:mention|specified|stated|covered|found|information)[^.]* in the (?:provided |given )?` +
+	`(?:passages|documents|excerpts)\b|` +
+	`\bi (?:(?:can|could|did) ?(?:not|n?.t) find|found no)\b|` +
+	`\b(?:passagen|dokumenten?)\b[^.]* (?:keine (?:angabe|information)|nicht (?:genannt|erwähnt|hervor))|` +
+	`\b(?:nichts|keine (?:angaben|informationen)) in den (?:passagen|dokumenten)\b|` +
+	`\b(?:passages|documents|extraits)(?: fournis)? n(?:e |.)(?:mentionnent|précisent|indiquent|disent)\b|` +
+	`\b(?:pasajes|documentos)(?: proporcionados)? no (?:mencionan|especifican|indican|dicen|contienen información)`)
+
+// admitsGap reports whether a statement names an open part in the model's own words. A wrong guess costs a search and a
+// note. So it is looser than [isProseRefusal], which removes text.
+func admitsGap(s *v1.AnswerStatement) bool {
+	return s.GetUncited() && admission.MatchString(s.GetText())
+}

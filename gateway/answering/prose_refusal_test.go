@@ -34,3 +34,22 @@ func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
 		}
 	}
 }
+
+func TestL9_AnOpenPartIsRecognizedInTheModelsOwnWords(t *testing.T) {
+	for text, want := range map[string]bool{
+		"The passages do not explicitly mention Oslo.":         true,
+		"The price isn't specified in the provided documents.": true,
+		"Zu Oslo enthalten die Passagen keine Angaben.":        true,
+		"Les passages n'indiquent pas le prix.":                true,
+		"Los pasajes no mencionan el precio.":                  true,
+
+		"The documents do not include personal data.": false,
+		"If you cannot find it, ask your manager.":    false,
+		"Die Dokumente brauchen keine Unterschrift.":  false,
+		"The documents do not specify a limit [1].":   false,
+	} {
+		if admitsGap(&v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")}) != want {
+			t.Errorf("%q: want %v", text, want)
+		}
+	}
+}

@@ -28,7 +28,7 @@ func (j *Job) answer(ctx context.Context, plan prompts.Plan, c *Context) (*draft
 	}
 
 	needsSearch := func() bool {
-		isIncomplete := len(d.cited) == 0 || d.isPartial || d.namesOpenPart()
+		isIncomplete := len(d.cited) == 0 || d.isPartial || d.namesOpenPart() || d.admitsGap
 		return isIncomplete && j.maySearchAgain(c, out)
 	}
 	err := j.generate(ctx, d, j.promptFor(c), out, needsSearch)

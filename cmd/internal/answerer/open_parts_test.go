@@ -91,6 +91,8 @@ func TestL9_AnIncompleteReplyGetsOneSecondSearch(t *testing.T) {
 		"never cites":       {first: "Behind.", second: "On Fridays.", want: "On Fridays. UNCITED", order: "fte", calls: 3},
 		"then refuses":      {first: "Behind.", second: "NO_ANSWER", want: "Behind. UNCITED", order: "fte", calls: 3},
 		"all parts open":    {first: "Shed: NO_ANSWER\nFridge: NO_ANSWER", off: true, want: "NOT_FOUND", order: "fe", calls: 1},
+		"a cited mark":      {first: "Shed: NO_ANSWER {shed}", off: true, want: "NOT_FOUND", order: "fe", calls: 1},
+		"open in own words": {first: "Behind {shed}. However, I could not find the rest.", second: bothParts, want: whole, order: "ftfte", calls: 3},
 		"a cited excuse":    {first: "Answer: NO_ANSWER\n\nIt is on sheds {shed}.", off: true, want: "NOT_FOUND", order: "fe", calls: 1},
 	} {
 		reply(c.first, c.second)
@@ -142,6 +144,7 @@ func TestL3_AnOffTopicAnswerWithAFalseCitationIsDoubtful(t *testing.T) {
 	}{
 		{"What is the capital of Peru?", "The capital of Peru is Lima [1].", true},
 		{"What is the capital of Peru?", "Book trains through the portal [1].", false},
+		{"What is the capital of Peru?", "You can reserve your journey on the travel portal [1].", false},
 		{"Where do I book trains and hotels?", "Use our website for journeys [1].", false},
 	} {
 		w.llm.Say(c.reply)
