@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -55,15 +56,30 @@ func (d *draft) isDoubtful() bool {
 		}
 	}
 
+	return !drawsOn(said.String(), sources.String())
+}
+
+// longNumber matches a number that two texts seldom share by chance.
+var longNumber = lazyregexp.New(`\d{2,}`)
+
+// drawsOn reports whether an answer has its numbers, or some of its wording, from a source.
+func drawsOn(answer, source string) bool {
+	// Numbers survive a paraphrase and a translation.
+	stated, given := longNumber.FindAllString(answer, -1), longNumber.FindAllString(source, -1)
+	isNew := func(number string) bool { return !slices.Contains(given, number) }
+	if len(stated) > 0 && !slices.ContainsFunc(stated, isNew) {
+		return true
+	}
+
 	known := make(map[string]bool)
-	for _, shingle := range shinglesOf(sources.String()) {
+	for _, shingle := range shinglesOf(source) {
 		known[shingle] = true
 	}
-	all := shinglesOf(said.String())
+	all := shinglesOf(answer)
 	unknown := slices.DeleteFunc(slices.Clone(all), func(shingle string) bool { return known[shingle] })
-	return float64(len(unknown)) > maxUnknownShare*float64(len(all))
+	return float64(len(unknown)) <= maxUnknownShare*float64(len(all))
 }
 
 // maxUnknownShare lies between a paraphrase, of which about half is new, and an invention, which shares up to a sixth with
 // any passage by chance.
-const maxUnknownShare = 0.75
+const maxUnknownShare = 0.8
