@@ -23,7 +23,7 @@ func accessRulesOf(g *kbGrain) accessRules { return accessRules{&g.base} }
 
 // ruleProto returns a rule with the lists that apply now. Nil stays nil.
 func (a accessRules) ruleProto(rule *kb.AccessRule) *granaryv1.AccessRule {
-	out := wire.AccessRuleProto(a.kb.Access.Policy().Resolve(rule))
+	out := wire.StatedRuleProto(a.kb.Access.Policy().Resolve(rule))
 	if out != nil {
 		out.Id = rule.ID
 		out.DocumentCount = int64(a.kb.Access.CountWithRule(rule.ID))
@@ -123,7 +123,7 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	out.Folder = wire.DocumentFolder(a.kb, d)
 	out.FolderRules = wire.FolderRulesProto(policy, d.FolderRules())
 	out.Explanation = describeFolderDecision(policy, reader, d, describeDecision(out))
-	out.Explanation += describeOtherHolder(reader, out)
+	out.Explanation += describeOtherHolder(reader, rule)
 	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
 }
 
@@ -161,16 +161,16 @@ func describeDecision(e *granaryv1.ExplainAccessResponse) string {
 }
 
 // describeOtherHolder explains an allow list that has the reader's address, and does not admit them.
-func describeOtherHolder(reader *kb.Reader, e *granaryv1.ExplainAccessResponse) string {
-	if e.GetVisible() {
+func describeOtherHolder(reader *kb.Reader, rule *kb.AccessRule) string {
+	if rule == nil {
 		return ""
 	}
 
-	for _, list := range e.GetRule().GetAllow() {
-		if len(reader.Matches(list.GetPrincipals())) > 0 {
+	for _, list := range rule.Allow {
+		if len(reader.Matches(list)) > 0 {
 			continue
 		}
-		for _, entry := range list.GetPrincipals() {
+		for _, entry := range list {
 			hasAddress := func(p string) bool { return principal.Unqualified(p) == principal.Unqualified(entry) }
 			if slices.ContainsFunc(reader.Principals, hasAddress) {
 				return fmt.Sprintf(" The entry %s is for another holder of that address. "+

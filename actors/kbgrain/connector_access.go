@@ -37,7 +37,7 @@ func connectorRuleProto(b *base, s *kb.Connector) *granaryv1.AccessRule {
 	if b.kb.Access.IsRestricted() {
 		return nil
 	}
-	return wire.AccessRuleProto(s.Access)
+	return wire.StatedRuleProto(s.Access)
 }
 
 // restrict completes a decision that stores a connector: it applies the connector's rule and settings to the documents

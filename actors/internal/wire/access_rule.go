@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/principal"
@@ -44,6 +46,37 @@ func AccessRuleProto(r *kb.AccessRule) *granaryv1.AccessRule {
 	out := &granaryv1.AccessRule{Id: r.ID, Deny: r.Deny}
 	for _, list := range r.Allow {
 		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: list})
+	}
+	return out
+}
+
+// StatedRuleProto is [AccessRuleProto] with addresses as a client has written them, so that it can compare the rule, or
+// remove one from it. Writing that back keeps their holders. An address keeps its periods if the rule has several.
+func StatedRuleProto(r *kb.AccessRule) *granaryv1.AccessRule {
+	out := AccessRuleProto(r)
+	if r == nil {
+		return nil
+	}
+	entries := slices.Concat(r.Allow...)
+	if !slices.ContainsFunc(entries, principal.IsQualified) {
+		return out
+	}
+
+	slices.Sort(entries)
+	holders := make(map[string]int)
+	for _, entry := range slices.Compact(entries) {
+		holders[principal.Normalize(principal.Unqualified(entry))]++
+	}
+
+	for _, list := range out.GetAllow() {
+		stated := slices.Clone(list.GetPrincipals())
+		for i, entry := range stated {
+			if plain := principal.Unqualified(entry); holders[plain] == 1 {
+				stated[i] = plain
+			}
+		}
+		slices.Sort(stated)
+		list.Principals = stated
 	}
 	return out
 }
