@@ -65,6 +65,11 @@ func (p Principal) principals() (allowed, deniedAs []string) {
 	}
 	add(ownsAddress, kb.UserPrefix, p.Aliases...)
 	add(false, kb.UserPrefix, p.Identity.GetAddresses()...)
+
+	// This tells the tenant that an account states the address, as in Okta's access tokens. See [tenant.SSO.Expand].
+	if account := p.Identity.GetAccount(); account != "" && account != p.userID() && principal.IsAddress(p.userID()) {
+		add(false, kb.UserPrefix, p.userID())
+	}
 	return allowed, deniedAs
 }
 

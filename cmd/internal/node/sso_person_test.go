@@ -241,3 +241,22 @@ func TestWithoutAPresetTokensAddDenialsAndNoAccess_M9_M7(t *testing.T) {
 		"sales",
 	)
 }
+
+func TestAfterARemovalOnlyApplicationsHaveTheGrantsOfTheAddress_M9_M7(t *testing.T) {
+	t.Parallel()
+	c := newCompany(t, oidctest.Standard)
+	c.settings.Roles, c.settings.EmailClaim = map[string]string{"staff": "viewer"}, "email"
+	c.save()
+	addBudgets(t, c.Clients, "wiki", personRules)
+
+	c.Join(t, marriedAddress, "viewer")
+	ok(c.Members.DeleteMember(t.Context(), &v1.DeleteMemberRequest{Name: "members/" + marriedAddress}))(t)
+	c.expectAccess(marriedAddress, "king notada notlegal", nil)
+
+	staff := oidctest.Claims{"roles": []string{"staff"}}
+	c.idp.SetAccount(oidctest.Account{ID: "next", Email: marriedAddress, Claims: staff})
+	awaitBudgets(t, "token of another account", searchWith(t, c.as(c.idToken("next"))), "notada notlegal")
+
+	c.signIn("next")
+	c.expectAccess(marriedAddress, "notada notlegal", nil)
+}

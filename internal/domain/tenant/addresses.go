@@ -25,6 +25,8 @@ type Addresses struct {
 	periods map[string][]Period // by address; oldest first, and replaced on change
 	owned   map[string][]Period // by [Period.Owner]; replaced on change
 	count   int
+
+	handovers kb.Handovers // nil until it is needed; replaced on change, because knowledge bases share it
 }
 
 // Addresses returns the history of the tenant's addresses.
@@ -42,6 +44,9 @@ type Period struct {
 
 	// Accounts has the digests of a removed owner's accounts, with which they get the grants back.
 	Accounts []string `json:"accounts,omitempty"`
+
+	// Released means that its holder was removed while active, and may go on as the user of an application.
+	Released bool `json:"released,omitempty"`
 }
 
 // Name returns the principal that names the period wherever it is stated.
@@ -87,17 +92,17 @@ func (a *Addresses) All() (all []Period) {
 	return all
 }
 
-// Handovers returns what a knowledge base needs to qualify its rules.
+// Handovers returns what a knowledge base needs to qualify its rules. The caller must not change the result.
 func (a *Addresses) Handovers() kb.Handovers {
-	if len(a.periods) == 0 {
-		return nil
+	if len(a.periods) == 0 || a.handovers != nil {
+		return a.handovers
 	}
 
-	out := make(kb.Handovers, len(a.periods))
+	a.handovers = make(kb.Handovers, len(a.periods))
 	for address := range a.periods {
-		out[kb.UserPrefix+address] = a.last(address).Until.UnixMilli()
+		a.handovers[kb.UserPrefix+address] = a.last(address).Until.UnixMilli()
 	}
-	return out
+	return a.handovers
 }
 
 // last returns the latest period of an address, or the zero value.
@@ -170,6 +175,11 @@ func (a *Addresses) store(p Period) {
 	a.periods[p.Address] = slices.Insert(all, at, p)
 	if p.Owner != "" {
 		a.owned[p.Owner] = append(slices.Clip(a.owned[p.Owner]), p)
+	}
+
+	if !found && a.handovers != nil {
+		a.handovers = maps.Clone(a.handovers)
+		a.handovers[kb.UserPrefix+p.Address] = a.last(p.Address).Until.UnixMilli()
 	}
 }
 

@@ -21,7 +21,7 @@ func (t *Tenant) WithHandovers(events []kb.Event, now time.Time) []kb.Event {
 		case *MemberAdded:
 			h.take(e.Member.Email, e.Member.ID)
 		case *MemberRemoved:
-			h.remove(e)
+			h.remove(e, hasEvent[*LeaverRecorded](events))
 		case *IdentityRecorded:
 			h.giveBack(e)
 		case *MemberAddressChanged:
@@ -84,7 +84,7 @@ func (h *handovers) take(address, member string) {
 }
 
 // remove ends the period of a member who is removed, and notes how to recognize them if they return.
-func (h *handovers) remove(e *MemberRemoved) {
+func (h *handovers) remove(e *MemberRemoved, isKeptOut bool) {
 	t := h.addresses.owner
 	m, _ := t.members.FindID(e.ID)
 
@@ -93,6 +93,11 @@ func (h *handovers) remove(e *MemberRemoved) {
 		return
 	}
 	h.end(e.Email, e.ID)
+	for at, p := range h.decided {
+		if p.Holder == e.ID {
+			h.decided[at].Released = !isKeptOut
+		}
+	}
 
 	var accounts []string
 	for _, i := range m.Identities {

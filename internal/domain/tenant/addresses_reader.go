@@ -15,10 +15,30 @@ func (a *Addresses) addGrants(claims *readerClaims, p string, m Member) {
 	}
 
 	for _, period := range a.owned[m.ID] {
-		claims.allowed = append(claims.allowed, period.Name())
-		claims.periods = append(claims.periods, period.StoredName())
-		claims.deniedAlone = append(claims.deniedAlone, kb.UserPrefix+period.Address)
+		claims.addPeriod(period)
 	}
+}
+
+// addReleased adds what was granted to the address of a removed member, until it is reused or an admin moves the grants.
+// An application with its own sign-in needs no members, so a removal alone does not make its user somebody else.
+func (a *Addresses) addReleased(claims *readerClaims, p string) {
+	all := a.periodsNamedBy(p)
+	if len(all) == 0 {
+		return
+	}
+
+	last := all[len(all)-1]
+	for _, period := range all {
+		if last.Released && period.Owner == last.Holder {
+			claims.addPeriod(period)
+		}
+	}
+}
+
+func (c *readerClaims) addPeriod(p Period) {
+	c.allowed = append(c.allowed, p.Name())
+	c.periods = append(c.periods, p.StoredName())
+	c.deniedAlone = append(c.deniedAlone, kb.UserPrefix+p.Address)
 }
 
 // addDenials adds all periods of the reader's addresses, because a source's group that lists one may mean any holder.

@@ -170,3 +170,42 @@ func TestARemovedMembersAccountGetsItsGrantsBack_M9(t *testing.T) {
 		tm.expectGrants(adaEmail, !isMoved, payslip, meanwhile)
 	}
 }
+
+func TestAnApplicationsUserKeepsTheGrantsOfARemovedMember_M9(t *testing.T) {
+	const payslip = "user:" + adaEmail
+	for name, endsThem := range map[string]func(*team){
+		"a new member": func(tm *team) { tm.addMember("next", adaEmail) },
+		"one who is removed too": func(tm *team) {
+			tm.commit(tm.signOn("u2", adaEmail))
+			tm.remove(adaEmail)
+		},
+		"moved grants": func(tm *team) {
+			tm.addMember("heir", kingEmail)
+			tm.commit(tm.tenant.Addresses().MoveGrants(adminNamed("root"), adaEmail, tm.member(kingEmail), tm.now))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tm := newProvisionedTeam(t)
+			tm.commit(tm.signOn("u1", adaEmail))
+			tm.remove(adaEmail)
+			tm.expectGrants(adaEmail, true, payslip, tm.grantTo(adaEmail))
+
+			endsThem(tm)
+			tm.expectGrants(adaEmail, false, payslip)
+		})
+	}
+}
+
+func TestRemovalGivesNoGrantsBackToADeactivatedOrFormerAddress_M9(t *testing.T) {
+	tm := newProvisionedTeam(t)
+	tm.commit(tm.signOn("u1", kingEmail))
+	tm.commit(tm.signOn("u1", "third@example.com"))
+	tm.remove("third@example.com")
+	tm.expectGrants(kingEmail, false, "user:"+kingEmail)
+
+	tm.commit(tm.signOn("u2", adaEmail))
+	tm.commit(tm.member(adaEmail).SetDeactivated(true, tm.now), nil)
+	members, ada := tm.tenant.Members(), tm.member(adaEmail)
+	tm.commit(append(members.RemoveMember(ada), members.KeepOut(ada)...), nil)
+	tm.expectGrants(adaEmail, false, "user:"+adaEmail)
+}

@@ -20,6 +20,7 @@ type readerClaims struct {
 
 // Expand is [Tenant.Expand] with all that the tenant knows about the members whom the principals name. Every credential
 // passes here, and so do explanations and searches as a user. deniedAs has principals that count only in deny lists.
+// Only the token of an identity provider has any.
 func (s *SSO) Expand(principals, deniedAs []string, now time.Time) (kb.Reader, []Grant) {
 	claims := readerClaims{deniedAs: slices.Clone(deniedAs)}
 
@@ -29,7 +30,7 @@ func (s *SSO) Expand(principals, deniedAs []string, now time.Time) (kb.Reader, [
 			s.addDenials(&claims, holder)
 		}
 
-		m, _ := s.MemberNamedBy(p)
+		m, isMember := s.MemberNamedBy(p)
 		s.addDenials(&claims, m)
 		if m.Deactivated || principal.IsQualified(p) { // only the tenant says whose a period is
 			claims.deniedAs = append(claims.deniedAs, p)
@@ -38,6 +39,9 @@ func (s *SSO) Expand(principals, deniedAs []string, now time.Time) (kb.Reader, [
 
 		claims.allowed = append(claims.allowed, p)
 		s.owner.addresses.addGrants(&claims, p, m)
+		if !isMember && len(deniedAs) == 0 { // a provider may have given the address to another account
+			s.owner.addresses.addReleased(&claims, p)
+		}
 		if i, isConfirmed := s.Confirmed(m, now); isConfirmed {
 			claims.allowed = append(claims.allowed, i.principals()...)
 		}
