@@ -39,6 +39,8 @@ type tenantSettings struct {
 	current  *cachedSettings // nil until loaded
 	fetching bool
 	waiting  []func(error)
+
+	addresses cachedHandovers
 }
 
 // cachedSettings is one version of the tenant's settings.
@@ -49,7 +51,6 @@ type cachedSettings struct {
 	limits      settings.Limits
 	webhooks    []tenant.WebhookFilter
 	state       tenant.State
-	handovers   kb.Handovers
 	periodCount int32
 	receivedAt  time.Time
 }
@@ -107,10 +108,14 @@ func (s *tenantSettings) checkState(m *nodev1.KnowledgeBaseCall) error {
 }
 
 // recheckState calls f, after a refresh if the cached state would refuse the call and is older than inactiveTTL.
-// It also refreshes if the caller knows of a later handover, because a rule would go to the address's earlier holder.
+// It also waits for the handovers that the knowledge base lacks.
 func (s *tenantSettings) recheckState(m *nodev1.KnowledgeBaseCall, f func(error)) {
-	knowsHandovers := m.GetHeader().GetReader().GetPeriodCount() <= s.current.periodCount
-	if knowsHandovers && (s.checkState(m) == nil || s.age() < inactiveTTL) {
+	if known := max(m.GetHeader().GetReader().GetPeriodCount(), s.current.periodCount); known > s.addresses.count {
+		s.awaitHandovers(known, handoverFetches, f)
+		return
+	}
+
+	if s.checkState(m) == nil || s.age() < inactiveTTL {
 		f(nil)
 		return
 	}
@@ -124,9 +129,11 @@ func (s *tenantSettings) fetch() {
 		return
 	}
 	s.fetching = true
+
+	get := &nodev1.GetSettings{Subscriber: s.ID().ID, WithPeriods: s.addresses.isWanted}
+	s.addresses.isWanted = false
 	go func() {
-		r, err := s.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSettings{
-			GetSettings: &nodev1.GetSettings{Subscriber: s.ID().ID}}})
+		r, err := s.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSettings{GetSettings: get}})
 		s.Tell(&settingsMsg{settings: r.GetSettings(), err: err})
 	}()
 }
@@ -134,6 +141,8 @@ func (s *tenantSettings) fetch() {
 func (s *tenantSettings) receive(m *settingsMsg) {
 	s.fetching = false
 	if m.err == nil {
+		s.addresses.update(m.settings)
+
 		var known []tenant.WebhookFilter
 		if s.current != nil {
 			known = s.current.webhooks
@@ -144,13 +153,17 @@ func (s *tenantSettings) receive(m *settingsMsg) {
 		s.Log().Warn("failed to read the tenant's settings", "error", m.err)
 	}
 	if s.current == nil {
-		grain.NotifyAll(&s.waiting, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-			"the tenant's settings cannot be read; try again").After(time.Second))
+		grain.NotifyAll(&s.waiting, settingsUnavailable())
 		s.tasks.wakeAt(s.cfg.Now().Add(settingsRetry)) // an immediate wake-up would fetch in a busy loop
 		return
 	}
 	grain.NotifyAll(&s.waiting, nil)
 	s.Tell(&wakeMsg{})
+}
+
+func settingsUnavailable() error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"the tenant's settings cannot be read; try again").After(time.Second)
 }
 
 // set stores settings, unless newer ones are cached.
@@ -164,7 +177,6 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 		state:       tenant.State(in.GetState()),
 		config:      wire.ConfigOf(in.GetDefaultConfig()),
 		limits:      wire.LimitsOf(in.GetLimits()),
-		handovers:   in.GetHandovers(),
 		periodCount: in.GetPeriodCount(),
 		receivedAt:  s.cfg.Now(),
 	}
@@ -174,15 +186,6 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 			KnowledgeBases: w.GetKnowledgeBases(),
 		})
 	}
-}
-
-// handovers returns the addresses that have changed hands. It is nil until the settings are loaded, which they are
-// before anything is decided for a commit.
-func (s *tenantSettings) handovers() kb.Handovers {
-	if s.current == nil {
-		return nil
-	}
-	return s.current.handovers
 }
 
 // defaultModel returns the tenant's default embedding model. It is nil if there is none or the settings are not loaded.

@@ -25,8 +25,13 @@ func (g *tenantGrain) getSettings(_ *nodev1.Header, op *nodev1.TenantCall_GetSet
 		g.subscribe(id)
 	}
 
+	// The history of addresses grows with every leaver, so it is sent only on request.
 	out := g.settings()
-	if op.GetSettings.GetWithPeriods() {
+	switch {
+	case !op.GetSettings.GetWithPeriods():
+	case op.GetSettings.GetSubscriber() != "": // a knowledge base needs only the last period of each
+		out.Handovers = g.tenant.Addresses().Handovers()
+	default:
 		out.Periods = periodProtos(g.tenant)
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Settings{Settings: out}}
@@ -114,7 +119,6 @@ func (b *base) settings() *nodev1.TenantSettings {
 		Limits:        wire.LimitsProto(b.limits()),
 		State:         granaryv1.TenantState(b.tenant.State()),
 		Webhooks:      b.webhookFilters(),
-		Handovers:     b.tenant.Addresses().Handovers(),
 		PeriodCount:   int32(b.tenant.Addresses().Count()),
 	}
 }
