@@ -107,7 +107,8 @@ func (a *Answer) addContext(message *granaryv1.AskResponse) {
 	if step := message.GetStep(); step != nil {
 		a.Steps = append(a.Steps, step)
 	} else if found := message.GetFound(); found != nil {
-		a.Hits = append(a.Hits, found.GetHits()[min(len(a.Hits), len(found.GetHits())):]...) // a second search adds some
+		// A second search adds hits.
+		a.Hits = append(a.Hits, found.GetHits()[min(len(a.Hits), len(found.GetHits())):]...)
 	}
 }
 
