@@ -21,6 +21,7 @@ type tuning struct {
 // refusedTuning is what a service has rejected.
 type refusedTuning struct {
 	tokensAbove  int // 0: no limit was rejected
+	windowBelow  int // the context window has fewer tokens; 0: unknown
 	lowEffort    bool
 	cacheControl bool
 	expires      time.Time
@@ -45,6 +46,12 @@ func (c *Client) tuneAndSend(ctx context.Context, req Request, r *reader) (outco
 	if refused.tokensAbove > 0 {
 		req.maxTokens = min(req.maxTokens, max(refused.tokensAbove, c.Config.MaxTokens))
 	}
+	if refused.windowBelow > 0 {
+		room := refused.windowBelow - req.EstimateTokens()
+		for req.maxTokens >= room && req.maxTokens > c.minTokens(req) {
+			req.maxTokens = max(req.maxTokens/2, c.minTokens(req))
+		}
+	}
 
 	for {
 		got, err := c.negotiateAndSend(ctx, req, r)
@@ -63,10 +70,25 @@ func (c *Client) tuneAndSend(ctx context.Context, req Request, r *reader) (outco
 
 		refused.lowEffort = refused.lowEffort || next.lowEffort != req.lowEffort
 		refused.cacheControl = refused.cacheControl || next.cacheControl != req.cacheControl
-		if next.maxTokens < req.maxTokens && !status.ContextOverflow { // a shorter prompt leaves more room
+		if status.ContextOverflow {
+			refused.noteOverflow(req)
+		} else if next.maxTokens < req.maxTokens {
 			refused.tokensAbove = next.maxTokens
 		}
 		req.tuning = next
+	}
+}
+
+// noteOverflow bounds the context window by a request that has exceeded it. Tenants share what is learned here, so it
+// counts the most tokens that a text can have, one for each byte, and learns nothing from images.
+func (r *refusedTuning) noteOverflow(req Request) {
+	if imageTokens, _ := req.imageSizes(); imageTokens > 0 {
+		return
+	}
+
+	bound := req.EstimateTokens()*usualBytesPerToken + req.maxTokens
+	if r.windowBelow == 0 || bound < r.windowBelow {
+		r.windowBelow = bound
 	}
 }
 

@@ -89,6 +89,33 @@ func TestL3_RejectedTuningIsGivenUp(t *testing.T) {
 	}
 }
 
+func TestL3_ASmallContextWindowIsRemembered(t *testing.T) {
+	for name, c := range map[string]struct {
+		window int
+		first  string
+		want   string // the limits that a short question sends after the first
+	}{
+		"small window": {window: 4096, first: "When?", want: "[4096 2048]"},
+		"long prompt":  {window: 20000, first: strings.Repeat("7", 17000), want: "[16384]"},
+	} {
+		withinWindow := func(w http.ResponseWriter, _ *http.Request, q llmtest.Request) {
+			if len(q.Body)+q.MaxTokens > c.window {
+				http.Error(w, `{"error":{"message":"The maximum context length is exceeded"}}`, http.StatusBadRequest)
+				return
+			}
+			llmtest.Whole(w, "At 8.")
+		}
+		client, s := newTestClient(t, Config{Model: "gpt-oss"}, withinWindow)
+		mustComplete(t, client, Request{Messages: []Message{{Role: "user", Content: c.first}}})
+
+		s.Requests = nil
+		mustComplete(t, client, question)
+		if got := sentValues(t, s, "max_tokens"); got != c.want {
+			t.Errorf("%s: sent %s, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestL3_OpenAICachesOnlyAPromptThatContinues(t *testing.T) {
 	const offThenOn, never = "[map[mode:explicit] <nil>]", "[<nil> <nil>]"
 	for model, want := range map[string]string{"gpt-6-luna": offThenOn, "gpt-5.6": offThenOn, "gpt-5.5": never, "qwen3": never} {

@@ -12,7 +12,9 @@ type Usage struct {
 	Allowance     int64 // beyond which no optional call is made; 0: no limit
 }
 
-func estimateTokens(bytes int) int { return (bytes + 3) / 4 }
+const usualBytesPerToken = 4
+
+func estimateTokens(bytes int) int { return (bytes + usualBytesPerToken - 1) / usualBytesPerToken }
 
 // usageOf returns the tokens of one call. Services report them last, so those of a call that was broken off are
 // estimated.
