@@ -222,7 +222,7 @@ func runChecks(ctx context.Context, model *llm.Client, out *v1.TestLlmResponse) 
 func failureOf(err error) *v1.LlmFailure {
 	out := &v1.LlmFailure{Reason: "ANSWERS_BAD_RESPONSE", Message: "The test failed: " + err.Error() + "."}
 	if failed, ok := errors.AsType[*pipeline.Error](err); ok {
-		out = &v1.LlmFailure{Reason: failed.Reason, Message: failed.Message}
+		out = &v1.LlmFailure{Reason: failed.Reason, Message: service.WithoutReferral(failed.Message)}
 	} else if errors.Is(err, context.DeadlineExceeded) {
 		out = &v1.LlmFailure{Reason: "ANSWERS_TIMEOUT", Message: "The language model timed out."}
 	}

@@ -65,7 +65,7 @@ func (r *Report) Failed(fix string, err error) bool {
 
 	switch e, ofService := errors.AsType[*pipeline.Error](err); {
 	case ofService && e.Err != nil:
-		r.Errorf(fix, "%s (%v)%s", e.Message, e.Err, says)
+		r.Errorf(fix, "%s (%v)%s", service.WithoutReferral(e.Message), e.Err, says)
 	case ofService:
 		r.Errorf(fix, "%s", e.Message)
 	case errors.Is(err, context.DeadlineExceeded):
@@ -89,6 +89,10 @@ func serviceSays(err error) string {
 		return ". The service says: " + message
 	}
 	return ""
+}
+
+func withServiceReason(err error) string {
+	return service.WithoutReferral(err.Error()) + serviceSays(err)
 }
 
 // Probe returns a check that runs probe, and suggests the same fix for any error.

@@ -132,14 +132,14 @@ func LLM(cfg llm.Config) Check {
 				r.Subject,
 			)
 		case err != nil:
-			r.Warnf(toolsFix, "%s: research mode cannot call tools: %v%s", r.Subject, err, serviceSays(err))
+			r.Warnf(toolsFix, "%s: research mode cannot call tools: %s", r.Subject, withServiceReason(err))
 		}
 
 		if cfg.MaxImages == 0 {
 			return
 		}
 		if err := vision.CheckImages(ctx, model); err != nil {
-			r.Warnf(imageFix, "%s: the test with an image failed: %v%s", r.Subject, err, serviceSays(err))
+			r.Warnf(imageFix, "%s: the test with an image failed: %s", r.Subject, withServiceReason(err))
 		}
 	}}
 }

@@ -283,11 +283,3 @@ func (c *Client) statusError(resp *http.Response) error {
 			"rejects all requests with status %d. %s", code, c.WhereToLook())
 	}
 }
-
-// WhereToLook names the command that shows the service's own reason for a rejection.
-func (c *Client) WhereToLook() string {
-	if c.isTenants() {
-		return "A tenant admin can see its reason with granary llm test."
-	}
-	return "An operator can see its reason with granary doctor."
-}

@@ -24,6 +24,24 @@ func MessageOf(err error) string {
 	return ""
 }
 
+const (
+	referralForTenants   = "A tenant admin can see its reason with granary llm test."
+	referralForOperators = "An operator can see its reason with granary doctor."
+)
+
+// WhereToLook names the command that shows the service's own reason for a rejection.
+func (c *Client) WhereToLook() string {
+	if c.isTenants() {
+		return referralForTenants
+	}
+	return referralForOperators
+}
+
+// WithoutReferral removes [Client.WhereToLook] from an error's message, for the commands that it names.
+func WithoutReferral(message string) string {
+	return strings.NewReplacer(" "+referralForTenants, "", " "+referralForOperators, "").Replace(message)
+}
+
 // WithMessage attaches the reason that a service has given after status 200. The error's text stays the same.
 func (c *Client) WithMessage(err error, message string) error {
 	return &messageError{error: err, message: cleanMessage(message, c.keyOf(nil))}
