@@ -98,6 +98,7 @@ func TestEveryRPCPassesItsOriginToGrains_I1(t *testing.T) {
 			case *nodev1.TenantCall_ListRoles,
 				*nodev1.TenantCall_ListWorkspaces,
 				*nodev1.TenantCall_ListKeys,
+				*nodev1.TenantCall_GetSettings,
 				*nodev1.TenantCall_ImportSettings:
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Done{Done: &nodev1.Done{}}}, nil
 			}

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/principal"
@@ -22,14 +21,12 @@ type holders struct {
 	archived time.Time
 }
 
-// readHolders asks as the server, because editors export and import too.
 func readHolders(ctx context.Context, b *service.Backend, archived time.Time) (holders, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 
 	get := &nodev1.TenantCall_GetSettings{GetSettings: &nodev1.GetSettings{WithPeriods: true}}
-	header := caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant)
-	reply, err := b.AskTenantWith(ctx, &nodev1.TenantCall{Operation: get}, header)
+	reply, err := b.AskTenant(ctx, &nodev1.TenantCall{Operation: get}, "")
 
 	h := holders{periods: make(map[string][]*nodev1.AddressPeriod), archived: archived}
 	for _, period := range reply.GetSettings().GetPeriods() {
