@@ -44,6 +44,8 @@ func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *llmtest.
 		Retrieval: &granaryv1.RetrievalConfig{
 			Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
 			TopN: proto.Int32(1),
+
+			SecondSearch: new(false), // which the model's uncited replies would cause
 		},
 		History: []*granaryv1.Turn{{Question: "Where are the cars parked?"}, {Question: "And today?"}}}
 	for output, want := range map[string]string{"No JSON.": "parking.md", `["office hours"]`: "hours.md"} {
