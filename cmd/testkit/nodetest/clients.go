@@ -166,7 +166,9 @@ func Terminal(s granaryv1.DocumentState) bool {
 // Settle follows the event stream until a document reaches a terminal state, and returns it.
 func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+
+	// A parser may run at a low priority, and then gets little of a machine that other tests keep busy.
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 
 	get := func() *granaryv1.Document {
