@@ -2,6 +2,8 @@ package transfer
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/caller"
@@ -19,6 +21,11 @@ func (s archives) exportGroups(ctx context.Context) (out []archive.Group, err er
 	if !s.Allows(kb.FeatureAccessRules) {
 		return nil, nil
 	}
+	h, err := readHolders(ctx, s.Backend, time.Now())
+	if err != nil {
+		return nil, err
+	}
+
 	for req := (&v1.ListGroupsRequest{PageSize: accessPage}); ; {
 		reply, err := s.AskTenant(
 			ctx,
@@ -30,7 +37,7 @@ func (s archives) exportGroups(ctx context.Context) (out []archive.Group, err er
 			return nil, err
 		}
 		for _, group := range page.GetGroups() {
-			if out, err = s.appendGroup(ctx, out, group.GetId()); err != nil {
+			if out, err = s.appendGroup(ctx, h, out, group.GetId()); err != nil {
 				return nil, err
 			}
 		}
@@ -40,7 +47,7 @@ func (s archives) exportGroups(ctx context.Context) (out []archive.Group, err er
 	}
 }
 
-func (s archives) appendGroup(ctx context.Context, out []archive.Group, id string) ([]archive.Group, error) {
+func (s archives) appendGroup(ctx context.Context, h holders, out []archive.Group, id string) ([]archive.Group, error) {
 	for req := (&v1.ListGroupMembersRequest{Group: id, PageSize: archive.MaxGroupLine}); ; {
 		reply, err := s.AskTenant(
 			ctx,
@@ -54,7 +61,15 @@ func (s archives) appendGroup(ctx context.Context, out []archive.Group, id strin
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, archive.Group{ID: id, Members: page.GetMembers()})
+
+		members := h.exportMembers(page.GetMembers())
+		if len(members) == 0 {
+			out = append(out, archive.Group{ID: id})
+		}
+		for line := range slices.Chunk(members, archive.MaxGroupLine) {
+			out = append(out, archive.Group{ID: id, Members: line})
+		}
+
 		if req.PageToken = page.GetNextPageToken(); req.GetPageToken() == "" {
 			return out, nil
 		}

@@ -58,6 +58,18 @@ func (h holders) exportRule(rule *v1.AccessRule) *v1.AccessRule {
 	return rule
 }
 
+// exportMembers returns the members of a group as an archive has them. There, a plain address means its present holder.
+func (h holders) exportMembers(members []string) (out []string) {
+	for _, m := range members {
+		if principal.IsQualified(m) {
+			out = append(out, h.exportEntry(m)...)
+		} else {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
 func (h holders) exportList(list []string) (out []string) {
 	for _, entry := range list {
 		out = append(out, h.exportEntry(entry)...)

@@ -49,6 +49,18 @@ func TestASourcesGroupKeepsTheHolderThatItHasListedAllAlong_M9_M7(t *testing.T) 
 	tm.expectMatch(adaEmail, "group:"+channel, true, true)
 }
 
+func TestAnImportedGroupStillDeniesAnEarlierHolder_M9_M7(t *testing.T) {
+	const guests = "connector/wiki/slack/guests"
+	tm := newProvisionedTeam(t)
+
+	tm.commit(tm.tenant.ChangeGroup(guests, []string{"user:" + adaEmail + "#until-20260102-113446.120"}, nil, false))
+	tm.expectMatch(adaEmail, "group:"+guests, false, true)
+	tm.expectMatch(kingEmail, "group:"+guests, false, false)
+
+	tm.commit(tm.tenant.ChangeGroup(guests, nil, nil, true))
+	tm.expectMatch(adaEmail, "group:"+guests, false, false)
+}
+
 func TestARenameOfAnEarlierReleaseGivesNeitherHolderTheGrants_M9(t *testing.T) {
 	tm := newProvisionedTeam(t)
 	tm.apply(tm.signOn("u1", adaEmail))

@@ -42,7 +42,7 @@ type directory struct {
 	groupsOf    map[string][]string // by member: its direct groups, as principals
 	memberships int
 
-	// writtenAs has, for a principal, the members that may mean it in another spelling. See [principal.Readings].
+	// writtenAs has, for a principal, the members that may mean it in another spelling. See [readingsOf].
 	writtenAs map[string][]string
 }
 
@@ -55,7 +55,7 @@ func (d *directory) apply(id string, add, remove []string) {
 	group := kb.GroupPrefix + id
 	for _, m := range add {
 		if d.groupsOf[m] == nil {
-			for _, p := range principal.Readings(m) {
+			for _, p := range readingsOf(m) {
 				d.writtenAs[p] = append(d.writtenAs[p], m)
 			}
 		}
@@ -64,7 +64,7 @@ func (d *directory) apply(id string, add, remove []string) {
 	for _, m := range remove {
 		removeValue(d.groupsOf, m, group)
 		if d.groupsOf[m] == nil {
-			for _, p := range principal.Readings(m) {
+			for _, p := range readingsOf(m) {
 				removeValue(d.writtenAs, p, m)
 			}
 		}
@@ -73,6 +73,16 @@ func (d *directory) apply(id string, add, remove []string) {
 	slices.Sort(members)
 	d.memberships += len(members) - len(d.members[id])
 	d.members[id] = members
+}
+
+// readingsOf returns the other principals that a member may mean. One holder of an address may mean any, because a tenant
+// that has imported the group does not know who that was.
+func readingsOf(member string) []string {
+	all := principal.Readings(member)
+	if principal.IsQualified(member) {
+		all = append(all, principal.Normalize(principal.Unqualified(member)))
+	}
+	return all
 }
 
 // removeValue removes one value of a key, and the key with its last value.
