@@ -111,6 +111,7 @@ test("M9: an admin is stopped before locking herself out, and learns of a reject
   await button(page, "New key").click();
   await page.getByRole("dialog").getByLabel("Name").fill("Okta");
   await page.getByRole("dialog").getByLabel("Role").selectOption("scim");
+  await expect(page.getByRole("dialog").getByLabel("Expires")).toHaveValue("0");
   await button(page, "Create key").click();
   await expect(page.getByRole("row", { name: /Okta/ })).toContainText("scim");
 

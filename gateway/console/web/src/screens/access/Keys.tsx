@@ -91,6 +91,11 @@ export function Keys(): ReactNode {
 
 function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
   const isTenantAdmin = useHasRole("admin");
+  const [role, setRole] = useState("");
+  const [chosenDays, setChosenDays] = useState<string>();
+
+  // If the key of an identity provider expired unnoticed, leavers would keep their access.
+  const usualDays = role === "scim" ? "0" : "90";
   return (
     <CallDialog
       title="New API key"
@@ -118,11 +123,17 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         maxLength={200}
         data-autofocus
       />
-      <RoleField withScim={isTenantAdmin}>
+      <RoleField withScim={isTenantAdmin} onChange={setRole}>
         <RoleScopeFields />
         <Checkbox name="delegate" label="Can create tokens for any end user" />
       </RoleField>
-      <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
+      <NativeSelect
+        name="days"
+        label="Expires"
+        data={lifetimes}
+        value={chosenDays ?? usualDays}
+        onChange={({ target }) => setChosenDays(target.value)}
+      />
       <TextInput name="rate" label="Calls per minute" type="number" min={1} max={1_000_000} placeholder="No limit" />
     </CallDialog>
   );

@@ -48,16 +48,25 @@ export function Grants({ grants }: { grants: AccessGrant[] }): ReactNode {
 interface RoleFieldProps {
   /** Also offers the role that only an API key can have. */
   withScim?: boolean;
+  onChange?(role: string): void;
   /** The fields that do not apply to that role. */
   children?: ReactNode;
 }
 
-export function RoleField({ withScim, children }: RoleFieldProps): ReactNode {
+export function RoleField({ withScim, onChange, children }: RoleFieldProps): ReactNode {
   const [role, setRole] = useState("");
   const offered = withScim ? [...roles, { value: "scim", label: "scim: only provision members" }] : roles;
   return (
     <>
-      <NativeSelect name="role" label="Role" data={offered} onChange={({ target }) => setRole(target.value)} />
+      <NativeSelect
+        name="role"
+        label="Role"
+        data={offered}
+        onChange={({ target }) => {
+          setRole(target.value);
+          onChange?.(target.value);
+        }}
+      />
       {role !== "scim" && (
         <>
           <Checkbox
