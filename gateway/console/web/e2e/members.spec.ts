@@ -89,6 +89,8 @@ test("M6: a colleague accepts an invitation, changes their password, and signs o
 
 test("M9: an admin moves the grants of an address's earlier holder @long", async ({ page, open, admin }) => {
   await admin.call("MemberService/CreateMember", { email });
+  // A withdrawn invitation would leave no earlier holder.
+  await admin.call("MemberService/UpdateMember", { name: email, deactivated: true, updateMask: "deactivated" });
   await admin.call("MemberService/DeleteMember", { name: email });
   await admin.call("MemberService/CreateMember", { email });
 
