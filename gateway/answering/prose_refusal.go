@@ -10,7 +10,8 @@ var (
 	proseRefusal = lazyregexp.New(`(?i)^[^\pL\pN]*(?:(?:i(?:'m| am) )?sorry|unfortunately)?[^\pL\pN]*(?:but )?(?:` +
 		`the (?:(?:provided|given) )?(?:passages?|documents|context)(?: provided)? (?:do|does)(?: not|n.t) ` +
 		`(?:say|answer|contain|mention|specify|provide|include|state)|` +
-		`there is no (?:information|mention)|i (?:do(?: not|n.t) know|(?:can|could) ?(?:not|n?.t) (?:find|answer)))\b`)
+		`there is no (?:information|mention)|i (?:do(?: not|n.t) know|(?:can|could) ?(?:not|n?.t) (?:find|answer)))\b|` +
+		`^[\s*]*no\\?_answer[\s*.]*$`) // or they change the case of that word
 	// goesOn matches the turn from a refusal to what the passages do say.
 	goesOn = lazyregexp.New(`(?i)\b(?:but|however|although|except|only)\b|[:;]`)
 )

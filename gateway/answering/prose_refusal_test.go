@@ -12,6 +12,11 @@ func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
 		"The passages do not contain this information.":        true,
 		"I'm sorry, but the provided context doesn't say who.": true,
 		"I can't find that.": true,
+		"No_Answer":          true,
+
+		"no_answer [1]":            false,
+		"`no_answer`":              false,
+		"no_answer is the status.": false,
 
 		"The passages do not say when. It is yearly [1].":    false,
 		"The passages do not say when, but it is yearly.":    false,
