@@ -74,7 +74,15 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 		if cmd.Flags().Changed("timeout") {
 			wait = s.Timeout
 		}
-		return ask(ctx, s, req, wait, (&answerPrinter{Printer: out, asked: time.Now()}).show)
+
+		printer := &answerPrinter{Printer: out, asked: time.Now()}
+		if !out.JSON {
+			return ask(ctx, s, req, wait, printer.show)
+		}
+
+		lines := singleFound{show: printer.show}
+		err = ask(ctx, s, req, wait, lines.add)
+		return cmp.Or(err, lines.flush())
 	})
 	return cmd
 }
