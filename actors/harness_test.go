@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
@@ -88,9 +89,10 @@ type envOptions struct {
 	reranker        retrieval.Reranker
 	indexBytes      int64 // memory limit of all indexes; 0: none
 
-	format      int   // that the node may write; 0: the newest
-	largeIndex  int   // in chunks
-	compactFrom int64 // in bytes
+	parser      func(ingest.Parser) ingest.Parser // wraps the fake one; may be nil
+	format      int                               // that the node may write; 0: the newest
+	largeIndex  int                               // in chunks
+	compactFrom int64                             // in bytes
 }
 
 // withEnv runs a test in a new testEnv.
@@ -187,6 +189,9 @@ func (env *testEnv) start() {
 	}
 	deps.Indexes, deps.LargeIndex = env.capIndexes(log), env.opts.largeIndex
 	deps.CompactFrom, env.memory = env.opts.compactFrom, deps.Indexes
+	if wrap := env.opts.parser; wrap != nil {
+		deps.Parser = wrap(deps.Parser)
+	}
 	if format := env.opts.format; format != 0 {
 		deps.Format = func() int { return format }
 	}

@@ -62,6 +62,7 @@ type ReaderOptions struct {
 
 	MaxDescriptions int // as in [ingest.Job]
 	Vision          ingest.Vision
+	OnlyScans       bool
 }
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
@@ -77,12 +78,13 @@ func (m Session) NewReader(o ReaderOptions) *Reader {
 		vision:          o.Vision,
 
 		job: ingest.Job{
-			Pipeline: m.cfg.Pipeline,
-			Model:    o.Model,
-			Scope:    m.scope,
-			KB:       m.id.ID,
-			MaxSlots: o.MaxSlots,
-			Report:   func(any) {},
+			Pipeline:  m.cfg.Pipeline,
+			Model:     o.Model,
+			Scope:     m.scope,
+			KB:        m.id.ID,
+			MaxSlots:  o.MaxSlots,
+			OnlyScans: o.OnlyScans,
+			Report:    func(any) {},
 		},
 		newPermit: func(lost func()) *sched.Permit {
 			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.PendingKeywordIndex, o.MaxRuns, lost)

@@ -127,7 +127,8 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 	return chunked, lead.Pipeline.Chunks.AddAttempts(ctx, lead.Fence, lead.Scope, attempts)
 }
 
-// chunk reports whether the source gave chunks. It rejects binary formats.
+// chunk reports whether the source gave chunks. It rejects binary formats, and an email with a scan, because a batch
+// cannot store the results of OCR.
 func (item *batchItem) chunk(ctx context.Context, source []byte, held *sched.Slot) bool {
 	if len(source) == 0 || isBinary(source) {
 		return false
@@ -135,8 +136,9 @@ func (item *batchItem) chunk(ctx context.Context, source []byte, held *sched.Slo
 
 	began := time.Now()
 	request := ParseRequest{Body: bytes.NewReader(source), Size: int64(len(source)), Yield: held.Yield}
+	request.WithoutOCR = true
 	parsed, err := item.parseSource(ctx, request, "")
-	if err != nil || parsed.IsArchive() {
+	if err != nil || parsed.IsArchive() || parsed.LacksOCR {
 		return false
 	}
 	chunks, err := item.split(ctx, parsed, time.Since(began), vectorSource{data: source}, held)

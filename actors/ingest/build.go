@@ -149,7 +149,7 @@ func (b *Build) newRechunked(content kb.Content, chunks int) *Rechunked {
 }
 
 // rechunk parses the source again and stores chunks with the generation's settings, if that is needed. If
-// the source fails permanently or yields no text, the document keeps its current chunks.
+// the source fails permanently or would lose text, the document keeps its current chunks.
 func (b *Build) rechunk(ctx context.Context) error {
 	if !b.needsChunks() {
 		return nil
@@ -157,12 +157,8 @@ func (b *Build) rechunk(ctx context.Context) error {
 	live := b.Doc.Live
 	b.reindexing = true
 	parsed, chunks, err := b.parse(ctx, kb.Source{Blob: live.Blob, Size: b.Doc.Source.Size})
-	if err == nil && len(chunks) == 0 {
-		err = &pipeline.Error{
-			Stage:   "parse",
-			Reason:  reasonNoText,
-			Message: "no text was found when the source was parsed again",
-		}
+	if err == nil {
+		err = b.checkLoss(ctx, parsed, chunks)
 	}
 	if err != nil {
 		why := DocumentError(err)
@@ -172,7 +168,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 		b.rechunkErr = &why
 		return nil
 	}
-	r := b.newRechunked(ContentOf(parsed), len(chunks))
+	r := b.newRechunked(b.contentOf(parsed), len(chunks))
 	ended := b.Pipeline.Runs.Begin(b.Scope, r.Attempt)
 	defer ended()
 	attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
@@ -188,9 +184,6 @@ func (b *Build) rechunk(ctx context.Context) error {
 	b.Rechunked = r
 	return nil
 }
-
-// reasonNoText is the reason why a document keeps its chunks when its source parses but has no text.
-const reasonNoText = "NO_TEXT"
 
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
 func (b *Build) embedAll(

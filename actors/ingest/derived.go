@@ -14,7 +14,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// maxDerivedBytes bounds the derived text that is read into memory. The transcript of a day has about 3 MiB.
+// maxDerivedBytes bounds the derived text that is read into memory. The transcript of a day has about 3 MiB,
+// and the results of OCR take up to a third more than [pipeline.MaxOCRResultBytes].
 const maxDerivedBytes = 32 << 20
 
 // errNeedsOwnRun rejects a document from a [Batch], which cannot store derived text.

@@ -41,6 +41,11 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content 
 		Content: content,
 		Members: j.members,
 	}
+	if j.Doc.Reread.Pending {
+		if report.Changed, err = j.changesText(ctx, rows); err != nil {
+			return err
+		}
+	}
 
 	// An archive, or a document without text, is complete as it is.
 	if len(rows) == 0 {
@@ -156,6 +161,8 @@ func vectorsMissingError(embedded, all int) error {
 	}
 }
 
+const refusedChunks = "found by words only, since the embedding model refuses them: chunks "
+
 // refusedChunksWarning returns a warning that lists the chunks that the embedder refused, or "". The text
 // is stored with documents, and a [Build] compares it to avoid duplicates.
 func (j *Job) refusedChunksWarning(e []pipeline.Embedding) string {
@@ -181,7 +188,7 @@ func (j *Job) refusedChunksWarning(e []pipeline.Embedding) string {
 	case n > named:
 		list = append(list, fmt.Sprintf("and %d more", n-named))
 	}
-	return "found by words only, since the embedding model refuses them: chunks " + strings.Join(list, ", ")
+	return refusedChunks + strings.Join(list, ", ")
 }
 
 // ErrYielded ends a run that gave up its permit to a more urgent document. The run resumes later.

@@ -44,16 +44,18 @@ type Job struct {
 
 	MaxDescriptions int // pictures that the LLM describes; 0: none
 	Vision          Vision
+	OnlyScans       bool // OCR skips illustrations
 
 	Chunked       *Chunked // from an earlier run of the attempt; nil: read from the store
 	LowPriority   bool     // no user is waiting for the document
 	IsSmallUpload bool     // it counts as a request
 	Batchable     bool     // the document is part of a backlog, so its writes may be batched
 
-	members    map[string]bool // paths of the files of an archive
-	supplied   [][]float32     // the vectors that came with the chunks; nil: none
-	derived    *derivedText    // nil until it is opened
-	reindexing bool            // the job is part of a [Build]
+	members    map[string]bool     // paths of the files of an archive
+	supplied   [][]float32         // the vectors that came with the chunks; nil: none
+	derived    *derivedText        // nil until it is opened
+	ocr        pipeline.OCRResults // stored for the source that is being parsed
+	reindexing bool                // the job is part of a [Build]
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
@@ -121,6 +123,17 @@ func (j *Job) process(ctx context.Context) error {
 	input, err := j.loadOrParse(ctx)
 	if err != nil {
 		return err
+	}
+
+	if j.Doc.Reread.Pending && len(input.stored) == 0 {
+		isSame, err := j.repeatsLive(ctx, input)
+		if err != nil {
+			return err
+		}
+		if isSame {
+			j.Report(&UnchangedReport{RunID: j.id(), Content: input.content, FrontMatter: input.frontMatter})
+			return nil
+		}
 	}
 
 	// Stored chunks make a first version searchable by keyword, long before its vectors are ready.

@@ -28,6 +28,10 @@ type ParseRequest struct {
 	Yield func(wait func() error) error
 	// Scan divides the OCR of a long scan among several parses.
 	Scan pipeline.ScanPlan
+	// StoredOCR has the results of OCR that need not be paid for again.
+	StoredOCR pipeline.OCRResults
+	// WithoutOCR parses as if the node had no OCR.
+	WithoutOCR bool
 	// BeginOCRCall is told of each call to an OCR service. It may be nil.
 	BeginOCRCall func() (end func())
 }

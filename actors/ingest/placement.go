@@ -48,6 +48,7 @@ func (j *Job) parseAnywhere(ctx context.Context, source kb.Source, local offload
 	}
 
 	file := offload.Source{Blob: source.Blob, Name: j.Doc.Name, MediaType: j.Doc.MediaType, Size: source.Size}
+	file.OnlyScans = j.OnlyScans
 	return j.Pipeline.Dispatcher.Parse(ctx, requester, file, local)
 }
 
@@ -57,6 +58,11 @@ func (j *Job) mayOffloadParsing(ctx context.Context, source kb.Source) bool {
 	hadTrouble := !j.reindexing && (j.Doc.Error != nil || j.Doc.Crashes > 0)
 	isJSON := j.Doc.MediaType == kb.RecordType || j.Doc.MediaType == kb.ChunkListType
 	if j.Pipeline.Dispatcher == nil || hadTrouble || isJSON || source.Size < minOffloadedBinary {
+		return false
+	}
+
+	// Only the owner has the stored results of OCR.
+	if len(j.ocr) > 0 {
 		return false
 	}
 

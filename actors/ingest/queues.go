@@ -13,7 +13,7 @@ const (
 
 // RunQueue holds the documents that wait for a run, in one FIFO queue per stage that they need and lane.
 type RunQueue struct {
-	queues [kb.PendingVectors + 1][LaneBulk + 1][]string
+	queues [kb.PendingReindex + 1][LaneBulk + 1][]string
 	stage  map[string]kb.PendingStage // the queue that a document is in; its entries in other queues are obsolete
 }
 

@@ -19,6 +19,7 @@ func (j *Job) parseSource(ctx context.Context, r ParseRequest, blob string) (*pi
 	r.Tenant = j.Scope.Tenant
 	r.Name = j.Doc.Name
 	r.MediaType = j.Doc.MediaType
+	r.Scan.OnlyScans = j.OnlyScans
 	if r.MediaType != kb.RecordType {
 		return j.parseFile(ctx, r, blob)
 	}

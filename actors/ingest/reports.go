@@ -65,6 +65,14 @@ type IndexedReport struct {
 	Content  kb.Content
 	Segment  *search.Segment // keywords and vectors; nil if there are no chunks
 	Members  map[string]bool // paths of an archive's files; earlier members that are not listed get deleted
+	Changed  bool            // a reread has given other text
+}
+
+// UnchangedReport ends a reread that has given the chunks of the searchable version.
+type UnchangedReport struct {
+	RunID
+	Content     kb.Content
+	FrontMatter kb.FrontMatter
 }
 
 // PausedReport ends a run that yielded its permit to a more urgent document.

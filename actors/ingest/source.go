@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/frontmatter"
 	"granary.dev/granary/internal/pipeline/markdown"
+	"granary.dev/granary/internal/pipeline/parse/versions"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -56,6 +57,9 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	}
 
 	parsed, chunks, err := j.parse(ctx, source)
+	if err == nil && j.Doc.Reread.Pending {
+		err = j.checkLoss(ctx, parsed, chunks)
+	}
 	if err != nil {
 		return input, err
 	}
@@ -66,7 +70,7 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	}
 
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
-	return runInput{chunks: chunks, content: ContentOf(parsed), frontMatter: frontMatterOf(parsed)}, nil
+	return runInput{chunks: chunks, content: j.contentOf(parsed), frontMatter: frontMatterOf(parsed)}, nil
 }
 
 func endSourceSpan(span tracing.Span, start time.Time, failure string) {
@@ -176,6 +180,10 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 
 // parse parses the source on any node, and chunks it.
 func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
+	if err := j.loadOCR(ctx, source.Blob); err != nil {
+		return nil, nil, err
+	}
+
 	slot := j.newSlot(ctx, j.Pipeline.Slots, sched.PriorityKeywords)
 	defer slot.Release()
 
@@ -189,12 +197,15 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 		}
 
 		parsed, err := j.parseBlob(slot.Context(), source.Blob, plan, slot)
-		if err != nil || parsed.ScanPart != nil {
-			slot.Release() // the run may wait for other nodes next
+		if err != nil || parsed.ScanPart != nil || len(parsed.OCRResults) > 0 {
+			slot.Release() // the run may wait for other nodes or for a commit next
 		}
 		return parsed, err
 	})
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := j.saveOCR(ctx, source.Blob, parsed.OCRResults); err != nil {
 		return nil, nil, err
 	}
 
@@ -219,9 +230,10 @@ func (j *Job) parseBlob(
 	isYielding := false
 	defer j.Profile.Begin(offload.InOwnParser)()
 	return j.parseSource(ctx, ParseRequest{
-		Body: body,
-		Size: info.Size,
-		Scan: plan,
+		Body:      body,
+		Size:      info.Size,
+		Scan:      plan,
+		StoredOCR: j.ocr,
 		Yield: func(wait func() error) error {
 			isYielding = true
 			defer func() { isYielding = false }()
@@ -301,6 +313,7 @@ func ContentOf(p *pipeline.Parsed) kb.Content {
 		Warnings:  wire.TruncateAll(p.Warnings),
 		Date:      dateOf(p.Metadata),
 		Fields:    p.FieldUse,
+		Reader:    versions.Of(p.MediaType),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/parse/versions"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -215,6 +216,8 @@ func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edi
 			return nil, nil
 		}
 		return k.Reprocess(d.ID, nil)
+	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS_OUTDATED:
+		return k.Reread(d.ID, versions.Of)
 	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_CANCEL && d.State.Pending():
 		return k.Cancel(d.ID)
 	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE:

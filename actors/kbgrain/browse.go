@@ -50,6 +50,7 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		if err == nil {
 			page = l.List(ctx, q)
 			out.UnknownKeys = wire.UnknownKeysProto(l.UnknownKeys(ctx, q, page))
+			out.ReprocessingCost = l.ReprocessingCost(ctx, q)
 			out.FilterWarning = kbread.FilterWarning(r.GetFilter(), page.Documents)
 		}
 		return ctx.Err()

@@ -104,6 +104,7 @@ func (s *draftSessions) read(
 		Judge:     s.judge,
 
 		MaxDescriptions: s.settings.maxDescriptions(),
+		OnlyScans:       s.settings.readsOnlyScans(),
 		Vision:          s.settings.vision(),
 	}
 	if override != nil {

@@ -154,7 +154,7 @@ func (r *recordRefresh) advance(b *base, host recorder) {
 	if r.upToDate || r.committing || !b.isOpen() || b.Draining() {
 		return
 	}
-	if b.cfg.Full() || b.kb.Documents.Pending() >= maxRefreshBacklog {
+	if b.cfg.Full() || b.countUrgent() >= maxRefreshBacklog {
 		return
 	}
 

@@ -17,6 +17,12 @@ func (s *tenantSettings) maxDescriptions() int {
 	return config.DescriptionLimit()
 }
 
+// readsOnlyScans reports whether OCR skips illustrations.
+func (s *tenantSettings) readsOnlyScans() bool {
+	config, _ := s.figures()
+	return !*config.OCR
+}
+
 // addFigures completes the effective configuration of the knowledge base.
 func (s *tenantSettings) addFigures(e *granaryv1.EffectiveConfig) {
 	config, sources := s.figures()

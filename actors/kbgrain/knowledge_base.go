@@ -54,6 +54,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		ReindexModel:    g.work.rebuilder.impliedModel(nil),
 		Labels:          g.kb.Labels(),
 		History:         historyProto(g.kb),
+		Readers:         g.readerStatus(),
 	}
 	s.addAssistant(out.GetEffectiveConfig())
 	s.addFigures(out.GetEffectiveConfig())

@@ -211,7 +211,7 @@ func (g *kbGrain) startDue(ctx actor.Context) {
 		w.tasks.wakeAt(g.cfg.Now().Add(diskFullPoll)) // the output of runs could not be stored
 	case w.settings.pollActive():
 		demand := w.runner.startQueued(ctx)
-		demand[kb.PendingReindex] = w.rebuilder.advance(ctx)
+		demand[kb.PendingReindex] += w.rebuilder.advance(ctx)
 		w.runner.setDemand(demand)
 	}
 }

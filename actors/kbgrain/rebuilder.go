@@ -292,6 +292,7 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	j.Report, j.LowPriority, j.Vectors = r.forwardDerived, true, gen.Vectors
 	j.MaxDescriptions = r.settings.maxDescriptions()
 	j.Vision = r.settings.vision()
+	j.OnlyScans = r.settings.readsOnlyScans()
 	return j
 }
 

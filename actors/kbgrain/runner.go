@@ -138,7 +138,7 @@ func (r *runner) requeue(ctx actor.Context, id string, lane ingest.Lane) {
 
 // startQueued starts runs while there are permits, and returns how many documents still wait for one.
 func (r *runner) startQueued(ctx actor.Context) (waiting sched.Demand) {
-	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
+	for n := kb.PendingKeywordIndex; n <= kb.PendingReindex; n++ {
 		waiting[n] = r.startStage(ctx, n)
 	}
 	return waiting
@@ -186,6 +186,9 @@ func (r *runner) startStage(ctx actor.Context, stage kb.PendingStage) (waiting i
 		case d.RetryAt.After(now) && !outages.hasRecoveredFor(d):
 			r.tasks.wakeAt(d.RetryAt)
 			postpone(id)
+
+		case stage == kb.PendingReindex && !r.hasRoomForReread():
+			return 0 // the end of a run leads here again
 
 		case r.batches.isDue(d, stage):
 			if r.batches.isFilling(stage) {
@@ -257,7 +260,13 @@ func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Perm
 	j := newJob(r.base, r.settings, d, model.Ingest(), r.settings.effective(call), permit)
 	j.MaxDescriptions = r.settings.maxDescriptions()
 	j.Vision = r.settings.vision()
-	if model.Interim != nil {
+	j.OnlyScans = r.settings.readsOnlyScans()
+
+	switch {
+	case d.Reread.Pending:
+		// The old text serves meanwhile, and its vectors are only reused by their own model.
+		j.Model, j.LowPriority = model, true
+	case model.Interim != nil:
 		j.Vectors = "" // interim vectors stay in the index
 	}
 	return j

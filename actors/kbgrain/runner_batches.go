@@ -81,7 +81,7 @@ func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
 	}
 
 	isStoredAndSmall := d.Source.Blob != "" && !d.Refetch && isSmall(d)
-	hasOwnOptions := d.Chunking != nil || d.Trace != nil
+	hasOwnOptions := d.Chunking != nil || d.Trace != nil || d.Reread.Pending
 	hadTrouble := d.Running || d.Crashes != 0 || d.Error != nil
 	if !isStoredAndSmall || hasOwnOptions || hadTrouble {
 		return false

@@ -66,8 +66,7 @@ func (r *runner) isBacklogged() bool {
 func (r *runner) isSmallUpload(d *kb.Document) bool {
 	const maxBytes = 256 << 10
 
-	pending := r.kb.Documents.Queue()
-	return d.Source.Size <= maxBytes && pending.Waiting+pending.Running < longQueue &&
+	return d.Source.Size <= maxBytes && r.countUrgent() < longQueue &&
 		r.cfg.Permits.Running(r.permitKey()) < backlogRuns
 }
 

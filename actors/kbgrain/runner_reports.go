@@ -58,7 +58,8 @@ func (r *runner) receiveReport(m ingest.Report) {
 			m.Content,
 		)
 		for _, e := range events {
-			e.(*kb.DocumentIndexed).Vectors = m.Vectors
+			indexed := e.(*kb.DocumentIndexed)
+			indexed.Vectors, indexed.Changed = m.Vectors, m.Changed
 		}
 		if err == nil && m.Segment != nil {
 			r.index.AddSegment(id.Attempt, m.Model, m.Segment)
@@ -67,6 +68,8 @@ func (r *runner) receiveReport(m ingest.Report) {
 			events = append(r.kb.Documents.DropMembers(id.Doc, m.Members), events...)
 		}
 		r.recordOutcome(id, "index", events, err, nil)
+	case *ingest.UnchangedReport:
+		r.receiveUnchanged(m)
 	case *ingest.PausedReport:
 		r.host.record([]kb.Event{&kb.DocumentPaused{ID: id.Doc, Version: id.Version}}, nil)
 	case *ingest.FailedReport:

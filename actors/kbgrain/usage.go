@@ -79,6 +79,9 @@ func (g *kbGrain) quotaUse(m *nodev1.KnowledgeBaseCall) *nodev1.Use {
 	if g.work != nil {
 		u.Running = int64(g.work.runner.running())
 	}
+	if m.GetGetUse().GetCountOutdated() {
+		u.OutdatedDocuments = g.readerStatus().GetOutdatedCount()
+	}
 	g.countHidden(m.GetGetUse().GetCaller(), u)
 	return u
 }

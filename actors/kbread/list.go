@@ -166,6 +166,7 @@ func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
 		r.GetWithoutSubfolders() ||
 		r.GetWithoutOrigin() ||
 		r.GetWithWarnings() ||
+		r.GetReaderState() != granaryv1.ReaderState_READER_STATE_UNSPECIFIED ||
 		len(r.GetSha256()) > 0
 }
 
@@ -177,7 +178,7 @@ func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document
 		if d.State == kb.StateDeleting || l.Hides(d) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
-		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 || !isInFolder(d) {
+		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 || !isInFolder(d) || !hasReaderState(r, d) {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {
@@ -246,6 +247,7 @@ func (l *Lister) Select(r *granaryv1.BatchChangeDocumentsRequest) func(*kb.Docum
 	listed := l.listFilter(&granaryv1.ListDocumentsRequest{
 		NameContains: f.GetNameContains(),
 		WithWarnings: f.GetWithWarnings(),
+		ReaderState:  f.GetReaderState(),
 		Folder:       f.GetFolder(),
 	})
 	if f == nil {

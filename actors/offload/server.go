@@ -222,6 +222,7 @@ func (s *Server) parse(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 			MaySplit:  in.GetMaySplit(),
 			FirstPage: int(in.GetFirstPage()),
 			LastPage:  int(in.GetLastPage()),
+			OnlyScans: in.GetOnlyScans(),
 		},
 	})
 	if err != nil {
@@ -229,7 +230,7 @@ func (s *Server) parse(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 	}
 
 	encoded, err := sandbox.EncodeParsed(parsed)
-	return &nodev1.StepResult{Parsed: encoded}, err
+	return &nodev1.StepResult{Parsed: encoded, OcrResults: parsed.OCRResults}, err
 }
 
 func (s *Server) embed(ctx context.Context, step *nodev1.Step) (*nodev1.StepResult, error) {

@@ -40,15 +40,16 @@ type splitScan struct {
 	returned  []pipeline.ScanPlan // ranges that helpers have failed to read
 	running   int                 // ranges
 	known     pipeline.ScanReadings
-	bytes     int // of known
+	bytes     int                 // of known
+	results   pipeline.OCRResults // behind known, for the owner to store
 	textPages int
 	hasFailed bool
 }
 
-func newSplitScan(t parseTask, first *pipeline.ScanPart) *splitScan {
-	s := &splitScan{task: t, pageCount: first.PageCount, nextPage: first.LastPage + 1}
+func newSplitScan(t parseTask, first *pipeline.Parsed) *splitScan {
+	s := &splitScan{task: t, pageCount: first.ScanPart.PageCount, nextPage: first.ScanPart.LastPage + 1}
 	s.known.ByPicture = make(map[string][]byte)
-	s.add(first.ScanReadings)
+	s.add(first)
 	return s
 }
 
@@ -178,11 +179,14 @@ func (s *splitScan) finish(pages pipeline.ScanPlan, parsed *pipeline.Parsed, err
 		s.textPages += pages.LastPage - pages.FirstPage + 1
 	default:
 		s.textPages = 0
-		s.add(parsed.ScanPart.ScanReadings)
+		s.add(parsed)
 	}
 }
 
-func (s *splitScan) add(readings pipeline.ScanReadings) {
+func (s *splitScan) add(part *pipeline.Parsed) {
+	s.results.Merge(part.OCRResults)
+
+	readings := part.ScanPart.ScanReadings
 	s.known.OCRTime += readings.OCRTime
 	for key, data := range readings.ByPicture {
 		s.known.ByPicture[key] = data

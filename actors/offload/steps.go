@@ -34,6 +34,7 @@ func (r Requester) newStep() *nodev1.Step {
 type Source struct {
 	Blob, Name, MediaType string
 	Size                  int64
+	OnlyScans             bool // see [pipeline.ScanPlan]
 }
 
 // LocalParse parses a source on the owner. It is called only on the goroutine of its run.
@@ -62,11 +63,17 @@ func (d *Dispatcher) Parse(ctx context.Context, r Requester, from Source, local 
 		return parsed, err
 	}
 
-	known := newSplitScan(t, parsed.ScanPart).read(ctx)
+	scan := newSplitScan(t, parsed)
+	known := scan.read(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return local(pipeline.ScanPlan{Known: known})
+
+	if parsed, err = local(pipeline.ScanPlan{Known: known}); err != nil {
+		return nil, err
+	}
+	parsed.OCRResults.Merge(scan.results)
+	return parsed, nil
 }
 
 // runStep runs one parse on any node.
@@ -82,6 +89,7 @@ func (t parseTask) runStep(ctx context.Context, plan pipeline.ScanPlan) (parsed 
 		MaySplit:  plan.MaySplit,
 		FirstPage: int32(plan.FirstPage),
 		LastPage:  int32(plan.LastPage),
+		OnlyScans: t.source.OnlyScans,
 	}}
 
 	err = t.dispatcher.run(ctx, job{
@@ -89,7 +97,9 @@ func (t parseTask) runStep(ctx context.Context, plan pipeline.ScanPlan) (parsed 
 		engine:     need{needParser, t.parser},
 		ownerSlots: t.OwnerSlots,
 		accept: func(result *nodev1.StepResult) (err error) {
-			parsed, err = sandbox.DecodeParsed(result.GetParsed())
+			if parsed, err = sandbox.DecodeParsed(result.GetParsed()); err == nil {
+				parsed.OCRResults = result.GetOcrResults()
+			}
 			return err
 		},
 		runLocally: func() (err error) {

@@ -11,6 +11,8 @@ type ScanPlan struct {
 	FirstPage, LastPage int
 	// Known is what earlier parses have read. Any picture that it lacks is read as usual.
 	Known ScanReadings `json:"-"`
+	// OnlyScans keeps OCR from reading illustrations.
+	OnlyScans bool
 }
 
 // AllowsPart reports whether the result may be a [ScanPart].
@@ -27,4 +29,29 @@ type ScanPart struct {
 type ScanReadings struct {
 	ByPicture map[string][]byte
 	OCRTime   time.Duration // that they took
+}
+
+// OCRResults has what an OCR engine has read, encoded by package sandbox, by the hash of each picture. Unlike
+// [ScanReadings], it does not depend on the parser, so it can be stored.
+type OCRResults map[string][]byte
+
+// MaxOCRResultBytes bounds the [OCRResults] of one source, at about 2,000 dense pages.
+const MaxOCRResultBytes = 16 << 20
+
+// Merge adds other results, as far as they fit.
+func (r *OCRResults) Merge(others OCRResults) {
+	size := 0
+	for key, data := range *r {
+		size += len(key) + len(data)
+	}
+
+	for key, data := range others {
+		if size += len(key) + len(data); size > MaxOCRResultBytes {
+			return
+		}
+		if *r == nil {
+			*r = make(OCRResults)
+		}
+		(*r)[key] = data
+	}
 }

@@ -58,6 +58,10 @@ type Parsed struct {
 
 	// ScanPart replaces the text if the [ScanPlan] has ended the parse early.
 	ScanPart *ScanPart `json:",omitempty"`
+	// OCRResults has what the engine has read for this parse.
+	OCRResults OCRResults `json:"-"`
+	// LacksOCR reports that a picture that may show text was not read, because OCR is missing or has failed.
+	LacksOCR bool `json:",omitempty"`
 
 	// HardPages has the pages of a PDF or image file whose text layer lacks what they show, in ascending order.
 	HardPages []HardPage `json:",omitempty"`

@@ -7,6 +7,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/pipeline/parse/versions"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -50,8 +51,12 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		UpdateTime:    Timestamp(d.Updated),
 		Revision:      d.UpdatedSeq,
 		Unchanged:     d.Unchanged,
+		ReaderState:   granaryv1.ReaderState(d.ReaderState(versions.Of)),
 		Batch:         d.Batch,
 		DocumentTime:  Timestamp(d.OwnDate(&d.Content)),
+	}
+	if out.ReaderState == granaryv1.ReaderState_READER_STATE_OUTDATED { // a reindex may have succeeded since
+		out.ReaderError = DocumentErrorProto(d.Reread.Error, time.Time{})
 	}
 	if d.Rule != "" {
 		out.Access = &granaryv1.AccessRule{Id: d.Rule}
@@ -79,6 +84,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	}
 	if d.Live != nil && d.State != kb.StateDeleting {
 		out.SearchableVersion = d.Live.Version
+		out.ReaderVersion = int32(d.Live.Reader)
 		out.KeywordSearchable = !d.Live.Embedded
 	}
 	return out

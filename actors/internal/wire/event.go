@@ -145,6 +145,7 @@ func describeRunEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 	case *kb.DocumentUnchanged:
 		setDocument(out, kbID, e.ID, e.Version, kb.ReadyState(e.Chunks))
 		setDetails(out, "sha256", e.Source.SHA256, "source_url", e.Source.URL)
+		out.Error = DocumentErrorProto(e.Error, time.Time{})
 	case *kb.DocumentChunked:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateEmbedding)
 		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model)

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -123,6 +124,32 @@ func (s *Service) checkLimits(ctx context.Context, r *Report) {
 						" in "),
 				)
 			}
+		}
+	}
+	if err != nil {
+		r.Warnf("Fix the other findings, and retry.", "not all tenants were checked: %s", describeError(err))
+	}
+}
+
+// checkOutdated reports the knowledge bases with documents that an older reader has processed.
+func (s *Service) checkOutdated(ctx context.Context, r *Report) {
+	tenants, err := s.tenantsToCheck(ctx)
+	if len(tenants) > maxTenants {
+		tenants = tenants[:maxTenants]
+		r.Subject = fmt.Sprintf("none is outdated in the %d most recently used tenants", maxTenants)
+	}
+
+	for _, tenant := range tenants {
+		counts, countErr := s.Outdated(ctx, tenant)
+		if apierror.Is(countErr, apierror.ReasonUpgradeUnfinished) {
+			r.Subject = "outdated ones are counted once the upgrade is finished"
+			return
+		}
+
+		err = cmp.Or(err, countErr)
+		for _, kb := range slices.Sorted(maps.Keys(counts)) {
+			r.Warnf(`As an editor of that tenant, run "granary doc reprocess `+kb+` --outdated". It shows the cost first.`,
+				"an older reader has processed %d of the documents in %s of tenant %s", counts[kb], kb, tenant)
 		}
 	}
 	if err != nil {

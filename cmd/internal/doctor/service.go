@@ -28,6 +28,8 @@ type Service struct {
 	Versions func() map[string]string
 	Ask      func(ctx context.Context, node string, req *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error)
 	Quotas   func(ctx context.Context, tenant string) ([]*v1.Quota, error)
+	// Outdated counts the documents of a tenant that an older reader has processed, by knowledge base.
+	Outdated func(ctx context.Context, tenant string) (map[string]int64, error)
 	// CheckProvider contacts the identity provider of a tenant, if that has one.
 	CheckProvider func(ctx context.Context, tenant string) ([]*v1.IdentityProviderProblem, error)
 }
@@ -44,6 +46,7 @@ func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.Di
 	checks := []Check{
 		{"health", "no problems", s.checkHealth},
 		{"limits", "no tenant is near a limit", s.checkLimits},
+		{"documents", "none is outdated", s.checkOutdated},
 		{"sso", "the identity providers of tenants", s.checkIdentityProviders},
 		checkVersions(versions),
 	}

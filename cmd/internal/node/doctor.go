@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -159,6 +160,7 @@ func (d diagnostics) service() *doctor.Service {
 		Versions: d.versions,
 		Ask:      n.cluster.DiagnoseOn,
 		Quotas:   d.quotas,
+		Outdated: d.countOutdated,
 
 		CheckProvider: n.checkIdentityProvider,
 	}
@@ -226,4 +228,32 @@ func (d diagnostics) quotas(ctx context.Context, tenant string) ([]*v1.Quota, er
 		err = &apierror.Error{Reason: e.GetReason()}
 	}
 	return reply.GetUsage().GetQuotas(), err
+}
+
+func (d diagnostics) countOutdated(ctx context.Context, tenant string) (map[string]int64, error) {
+	if !d.n.allows(kb.FeatureRereads) {
+		return nil, kb.UpgradeUnfinished()
+	}
+
+	// Each knowledge base has one quota, and reading its usage does not postpone its expiry.
+	quotas, err := d.quotas(ctx, tenant)
+	counts := make(map[string]int64)
+	for _, q := range quotas {
+		_, id, isOfKB := strings.Cut(q.GetKnowledgeBase(), "/")
+		if !isOfKB {
+			continue
+		}
+
+		message, askErr := d.n.asker.Ask(ctx, grain.KindKB, tenant, id, &nodev1.KnowledgeBaseCall{
+			Header:    caller.SystemHeader(tenant),
+			Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{CountOutdated: true}},
+		})
+		err = cmp.Or(err, askErr)
+
+		reply, _ := message.(*nodev1.KnowledgeBaseReply)
+		if n := reply.GetUse().GetOutdatedDocuments(); n > 0 {
+			counts[id] = n
+		}
+	}
+	return counts, err
 }

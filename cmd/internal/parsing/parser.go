@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"syscall"
 
 	"granary.dev/granary/actors/ingest"
@@ -30,12 +31,17 @@ type Parser struct {
 	PDFModule  *sandbox.PDFModule // that of Pool, for other pools to share
 	OCR        parse.Recognizer   // nil: none
 	ScratchDir string             // for the temporary files of large sources
+
+	ocrVersion atomic.Pointer[string] // nil until the engine has reported it
 }
 
 // Parse implements ingest.Parser.
 func (p *Parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
 	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Yield: r.Yield, Scan: r.Scan}
-	req.OCR = observeServiceCalls(p.OCR, r.BeginOCRCall)
+	req.StoredOCR = r.StoredOCR
+	if !r.WithoutOCR {
+		req.OCR = observeServiceCalls(p.OCR, r.BeginOCRCall)
+	}
 	req.OCRIsService = p.usesOCRService()
 
 	unload, err := p.load(&req, r.Body, r.Size)
@@ -45,6 +51,33 @@ func (p *Parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	defer unload()
 
 	return p.Pool.Parse(ctx, req)
+}
+
+// versionedRecognizer is an OCR engine that can be compared with that of another node.
+type versionedRecognizer interface {
+	Version(ctx context.Context) (string, error)
+}
+
+// OCRVersion implements ingest.OCRParser.
+func (p *Parser) OCRVersion(ctx context.Context) (string, error) {
+	if p.OCR == nil {
+		return "", nil
+	}
+	if known := p.ocrVersion.Load(); known != nil {
+		return *known, nil
+	}
+
+	engine, ok := p.OCR.(versionedRecognizer)
+	if !ok {
+		return "", errors.ErrUnsupported
+	}
+	version, err := engine.Version(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	p.ocrVersion.Store(&version)
+	return version, nil
 }
 
 func (p *Parser) usesOCRService() bool {

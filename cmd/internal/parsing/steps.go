@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -28,11 +27,10 @@ const (
 
 // Steps parses stored sources for other nodes, with the result that those would get.
 type Steps struct {
-	parser     *Parser
-	blobs      storeapi.BlobStore
-	version    string
-	ocrLimits  string
-	ocrVersion atomic.Pointer[string] // nil until the engine has reported it
+	parser    *Parser
+	blobs     storeapi.BlobStore
+	version   string
+	ocrLimits string
 }
 
 // StepsConfig configures [Steps]. Nodes compare the release and the limits, because they affect the result.
@@ -53,35 +51,16 @@ func NewSteps(parser *Parser, cfg StepsConfig) *Steps {
 	}
 }
 
-// versionedRecognizer is an OCR engine that can be compared with that of another node.
-type versionedRecognizer interface {
-	Version(ctx context.Context) (string, error)
-}
-
 // Version implements offload.Parser.
 func (s *Steps) Version() string { return s.version }
 
 // OCRVersion implements offload.Parser.
 func (s *Steps) OCRVersion(ctx context.Context) (string, error) {
-	if s.parser.OCR == nil {
-		return "", nil
-	}
-	if known := s.ocrVersion.Load(); known != nil {
-		return *known, nil
-	}
-
-	engine, ok := s.parser.OCR.(versionedRecognizer)
-	if !ok {
-		return "", errors.ErrUnsupported
-	}
-	version, err := engine.Version(ctx)
-	if err != nil {
+	version, err := s.parser.OCRVersion(ctx)
+	if version == "" {
 		return "", err
 	}
-
-	version += s.ocrLimits
-	s.ocrVersion.Store(&version)
-	return version, nil
+	return version + s.ocrLimits, nil
 }
 
 // OCRTime implements offload.Parser.

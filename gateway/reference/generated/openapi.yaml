@@ -11517,8 +11517,19 @@ components:
             $ref: "#/components/schemas/MetadataValue"
           maxProperties: 64
         unchanged:
-          description: The URL returned unchanged content, so this version was not processed.
+          description: |-
+            This version has the chunks of the one before: its URL returned unchanged content, or
+            DOCUMENT_ACTION_REPROCESS_OUTDATED did not replace them.
           type: boolean
+        readerVersion:
+          description: The version of the reader that extracted the searchable text. Each file type counts from 0.
+          type: integer
+          format: int32
+        readerState:
+          $ref: "#/components/schemas/ReaderState"
+        readerError:
+          $ref: "#/components/schemas/DocumentError"
+          description: Why DOCUMENT_ACTION_REPROCESS_OUTDATED has left the document with its old text.
         site:
           description: "The website that the document was synced from: knowledgeBases/{kb}/sites/{site}."
           type: string
@@ -11582,6 +11593,7 @@ components:
         - `DOCUMENT_ACTION_REPROCESS`: Reprocesses all documents that are not being processed.
         - `DOCUMENT_ACTION_CANCEL`: Cancels unfinished documents.
         - `DOCUMENT_ACTION_EDIT_METADATA`: Sets and removes metadata keys. Other keys are unchanged.
+        - `DOCUMENT_ACTION_REPROCESS_OUTDATED`: Reprocesses the documents with READER_STATE_OUTDATED, after all other work. One that fails, is cancelled or would lose the text of its scans becomes ready again with its old text.
       type: string
       enum:
         - DOCUMENT_ACTION_UNSPECIFIED
@@ -11590,6 +11602,7 @@ components:
         - DOCUMENT_ACTION_CANCEL
         - DOCUMENT_ACTION_DELETE
         - DOCUMENT_ACTION_EDIT_METADATA
+        - DOCUMENT_ACTION_REPROCESS_OUTDATED
     DocumentError:
       description: The error that made a document version fail or wait for a retry.
       type: object
@@ -11630,6 +11643,9 @@ components:
         withWarnings:
           description: Matches only documents that have warnings.
           type: boolean
+        readerState:
+          $ref: "#/components/schemas/ReaderState"
+          description: Matches only documents with this reader state.
         expression:
           description: |-
             A filter expression, as in ListDocumentsRequest.filter.
@@ -12982,7 +12998,7 @@ components:
           format: int32
     FiguresConfig:
       description: |-
-        Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+        Settings for how figures and picture files are read and described. A change applies
         to documents processed afterwards, and to the others when they are reindexed.
       type: object
       properties:
@@ -12995,6 +13011,11 @@ components:
           format: int32
           minimum: 1
           maximum: 1000
+        ocr:
+          description: |-
+            Whether OCR reads the illustrations in PDFs, Word files and slides, such as screenshots. Scans and
+            image files are read either way. Default: true.
+          type: boolean
     File:
       description: A stored file.
       type: object
@@ -15441,6 +15462,9 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Replica"
+        readers:
+          $ref: "#/components/schemas/ReaderStatus"
+          description: Unset if all its counts are 0, and until an upgrade from 0.7.0 is finished. Output only.
     KnowledgeBaseResources:
       description: What one knowledge base uses on a node.
       type: object
@@ -15912,6 +15936,9 @@ components:
         withWarnings:
           description: Returns only documents that have warnings, such as about pages that were not read.
           type: boolean
+        readerState:
+          $ref: "#/components/schemas/ReaderState"
+          description: Returns only documents with this reader state.
         folder:
           description: Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
           type: string
@@ -15969,6 +15996,9 @@ components:
           description: |-
             How the request's batch was last imported, if that is known and the caller may see all its
             documents.
+        reprocessingCost:
+          $ref: "#/components/schemas/ReprocessingCost"
+          description: "With count and READER_STATE_OUTDATED: the cost for the matching documents on all pages."
     ListDraftsRequest:
       type: object
       required:
@@ -18028,6 +18058,33 @@ components:
         end:
           type: integer
           format: int32
+    ReaderState:
+      description: |-
+        How the text of a document relates to the server's current reader (parser) of its file type.
+
+        - `READER_STATE_UNSPECIFIED`: There is nothing to do or to report.
+        - `READER_STATE_OUTDATED`: The text is from an older version of the reader.
+        - `READER_STATE_REPROCESSING`: DOCUMENT_ACTION_REPROCESS_OUTDATED is in progress.
+        - `READER_STATE_CHANGED`: That action has changed the text. This state lasts until the document's next version.
+      type: string
+      enum:
+        - READER_STATE_UNSPECIFIED
+        - READER_STATE_OUTDATED
+        - READER_STATE_REPROCESSING
+        - READER_STATE_CHANGED
+    ReaderStatus:
+      description: The number of documents that the caller sees, by Document.readerState.
+      type: object
+      properties:
+        outdatedCount:
+          type: string
+          format: int64
+        reprocessingCount:
+          type: string
+          format: int64
+        changedCount:
+          type: string
+          format: int64
     RebalanceRequest:
       type: object
       properties:
@@ -18547,6 +18604,34 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+    ReprocessingCost:
+      description: The most that DOCUMENT_ACTION_REPROCESS_OUTDATED takes for some documents.
+      type: object
+      properties:
+        documentCount:
+          type: string
+          format: int64
+        sourceBytes:
+          type: string
+          format: int64
+        pageCount:
+          description: Pages, slides and sheets. Other formats have none.
+          type: string
+          format: int64
+        ocrPageCount:
+          description: |-
+            The pages of PDFs and image files without stored results of OCR. Only those with a scan, or
+            with a picture of text, go to OCR.
+          type: string
+          format: int64
+        ocrDocumentCount:
+          description: The other documents without such results, if their format can have pictures that go to OCR.
+          type: string
+          format: int64
+        embeddedChunkCount:
+          description: The chunks that have vectors. Only those whose text changes are embedded again.
+          type: string
+          format: int64
     ResearchStep:
       description: A completed tool call of research mode.
       type: object

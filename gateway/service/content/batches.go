@@ -86,6 +86,11 @@ func (s documents) BatchChangeDocuments(
 	ctx context.Context,
 	req *v1.BatchChangeDocumentsRequest,
 ) (*v1.BatchChangeDocumentsResponse, error) {
+	needsReaders := req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_REPROCESS_OUTDATED ||
+		req.GetFilter().GetReaderState() != v1.ReaderState_READER_STATE_UNSPECIFIED
+	if needsReaders && !s.Allows(kb.FeatureRereads) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	if req.GetFilter().GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
 		return nil, kb.UpgradeUnfinished()
 	}

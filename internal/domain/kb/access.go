@@ -67,7 +67,7 @@ type accessState struct {
 }
 
 // stageCounts counts documents by pending stage. The first entry is not maintained.
-type stageCounts [PendingVectors + 1]int32
+type stageCounts [PendingReindex + 1]int32
 
 // ruleUse counts the references to one rule. The rule of an inline entry lives as long as there are any.
 type ruleUse struct {

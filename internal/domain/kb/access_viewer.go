@@ -102,7 +102,7 @@ func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
 
 // CountHiddenPending counts the documents in each pending stage that a reader may not see. Its cost depends on
 // the rules of pending documents, not on the size of the knowledge base.
-func (ac *Access) CountHiddenPending(p Policy, r *Reader) (n [PendingVectors + 1]int) {
+func (ac *Access) CountHiddenPending(p Policy, r *Reader) (n [PendingReindex + 1]int) {
 	if ac.state == nil || r == nil {
 		return n
 	}
@@ -121,7 +121,7 @@ func (ac *Access) CountVisiblePending() int {
 	n := ac.docs.Pending()
 	if ac.viewer != nil {
 		hidden := ac.CountHiddenPending(ac.Policy(), ac.viewer.reader)
-		n -= hidden[PendingKeywordIndex] + hidden[PendingReplacement] + hidden[PendingVectors]
+		n -= hidden[PendingKeywordIndex] + hidden[PendingReplacement] + hidden[PendingVectors] + hidden[PendingReindex]
 	}
 	return n
 }

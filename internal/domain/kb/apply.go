@@ -106,6 +106,7 @@ func startRun(d *Document, e *DocumentStarted) {
 
 // endRun ends a version unsuccessfully. The data that its attempt wrote becomes garbage.
 func endRun(d *Document) {
+	d.Reread = Reread{}
 	d.Running, d.RetryAt = false, time.Time{}
 	d.Attempt, d.Chunked, d.Model = "", 0, ""
 	if d.Live != nil && !d.Live.Embedded {
@@ -137,6 +138,7 @@ func (k *KB) applyIndexed(seq int64, at time.Time, e *DocumentIndexed) error {
 	return k.change(seq, at, e.ID, e.Version, ReadyState(e.Chunks), func(d *Document) {
 		d.Running, d.RetryAt, d.Error = false, time.Time{}, nil
 		d.Attempt, d.Chunked, d.Model, d.Content = e.Attempt, e.Chunks, e.Model, e.Content
+		d.Reread, d.Kept = Reread{Changed: e.Changed}, false
 		d.Live = &Live{
 			Version:  e.Version,
 			Attempt:  e.Attempt,
@@ -156,7 +158,10 @@ func (k *KB) applyUnchanged(seq int64, at time.Time, e *DocumentUnchanged) error
 	if d := k.Document(e.ID); d == nil || !d.Kept || d.Live == nil {
 		return fmt.Errorf("document %q has no version to keep", e.ID)
 	}
-	if err := k.change(seq, at, e.ID, e.Version, StateParsing, func(*Document) {}); err != nil {
+
+	// A reread may end at any stage.
+	stage := max(k.Document(e.ID).State, StateParsing)
+	if err := k.change(seq, at, e.ID, e.Version, stage, func(*Document) {}); err != nil {
 		return err
 	}
 	return k.change(seq, at, e.ID, e.Version, ReadyState(e.Chunks), func(d *Document) { applyUnchanged(d, e) })
@@ -183,6 +188,9 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		if e.Refetch {
 			d.inheritWork(old)
 		}
+		if e.Reread {
+			d.beginReread(old)
+		}
 		d.inheritDerived(old)
 		k.Access.applyVersion(old, d, seq, at)
 		d.rememberReplaced(old, e.Site != "")
@@ -204,7 +212,7 @@ func (ds *Documents) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	d.Attempt, d.Chunked, d.Model, d.Runs, d.Failures, d.Crashes = "", 0, "", 0, 0, 0
 	d.Running, d.RetryAt, d.Error, d.Content = false, time.Time{}, nil, Content{}
 	d.Refetch, d.Kept, d.Unchanged, d.Renewed = e.Refetch, false, false, e.Renewed
-	d.Edited = false
+	d.Edited, d.Reread = false, Reread{}
 	d.Trace, d.Batch = e.Trace, cmp.Or(e.Batch, d.Batch)
 }
 

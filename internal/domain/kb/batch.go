@@ -37,7 +37,7 @@ func (k *KB) CancelBatch(id string) ([]Event, error) {
 	}
 	var events []Event
 	for d := range k.Documents.Where(func(d *Document) bool { return d.Batch == id && id != "" && d.State.Pending() && !k.Access.Hides(d) }) {
-		events = append(events, &DocumentCancelled{ID: d.ID, Version: d.Version})
+		events = append(events, d.cancel())
 	}
 	return events, nil
 }

@@ -307,7 +307,7 @@ func (k *KB) Cancel(id string) ([]Event, error) {
 	if !d.State.Pending() {
 		return nil, stateError(d, "is not being processed")
 	}
-	return []Event{&DocumentCancelled{ID: id, Version: d.Version}}, nil
+	return []Event{d.cancel()}, nil
 }
 
 // DeleteDocument decides the deletion of a document in any state.

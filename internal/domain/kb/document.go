@@ -147,6 +147,9 @@ type Content struct {
 
 	Date time.Time `json:"date,omitzero"` // from the file's properties
 
+	Reader int  `json:"reader,omitempty"`  // version of the media type's reader; see [ReaderVersions]
+	HasOCR bool `json:"has_ocr,omitempty"` // the source's derived text has results of OCR
+
 	Fields FieldUse `json:"fields,omitzero"` // of a record
 }
 
@@ -166,7 +169,7 @@ type Document struct {
 	Source      Source                   `json:"source"`
 	Refetch     bool                     `json:"refetch,omitempty"`   // the page must be fetched again and may be unchanged
 	Renewed     bool                     `json:"renewed,omitempty"`   // the server created this version by reprocessing
-	Kept        bool                     `json:"kept,omitempty"`      // the searchable content was built from the source being refetched
+	Kept        bool                     `json:"kept,omitempty"`      // the searchable content was built from the source being refetched or reread
 	Unchanged   bool                     `json:"unchanged,omitempty"` // the refetched page was unchanged
 	Attempt     string                   `json:"attempt,omitempty"`   // current attempt of the newest version
 	Chunked     int                      `json:"chunked,omitempty"`   // chunks the current attempt has durably written; 0 before
@@ -200,6 +203,7 @@ type Document struct {
 	Guards      *Guards                  `json:"guards,omitempty"`  // protects older text
 	Edited      bool                     `json:"edited,omitempty"`  // a record's text lacks a change of its name or metadata
 	Derived     []Derived                `json:"derived,omitempty"` // text that services derived from its sources
+	Reread      Reread                   `json:"reread,omitzero"`
 	access      *AccessRule              // the rule with the id Rule
 	bound       *AccessRule              // access under the rules of its folders; nil if those have none
 }

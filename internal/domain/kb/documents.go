@@ -14,7 +14,7 @@ type Documents struct {
 	table table
 
 	counts    [StateDeleting + 1]int32
-	needs     [PendingVectors + 1]int32 // documents per pending stage; the first entry is not maintained
+	needs     [PendingReindex + 1]int32 // documents per pending stage; the first entry is not maintained
 	retrying  int32                     // documents waiting for a retry
 	bytes     int64                     // total source size of the newest versions, excluding tenant files
 	fileBytes int64                     // total size of the tenant files that documents use

@@ -82,6 +82,7 @@ type (
 		Site        string                   `json:"site,omitempty"`     // website whose sync adds it
 		Batch       string                   `json:"batch,omitempty"`    // batch that it is added in
 		Renewed     bool                     `json:"renewed,omitempty"`  // server-initiated reprocessing of the previous version
+		Reread      bool                     `json:"reread,omitempty"`   // see [Reread]
 		Trace       *Trace                   `json:"trace,omitempty"`    // trace of the adding call, if sampled
 		Access      *AccessRule              `json:"access,omitempty"`   // of a new document; see DocumentAccessChanged for later changes
 	}
@@ -106,12 +107,16 @@ type (
 		MediaType string `json:"media_type,omitempty"`
 		Name      string `json:"name,omitempty"`
 	}
-	// DocumentUnchanged completes a version whose URL returned unchanged content.
+	// DocumentUnchanged completes a version with the chunks of the one before: its URL returned unchanged content,
+	// or it is a [Reread] that has not replaced them.
 	DocumentUnchanged struct {
 		ID      string `json:"id"`
 		Version int64  `json:"version"`
 		Source  Source `json:"source"`
 		Chunks  int    `json:"chunks"`
+
+		Content *Content       `json:"content,omitempty"` // of a reread that gave the same chunks
+		Error   *DocumentError `json:"error,omitempty"`   // of a reread that failed
 	}
 	// DocumentChunked records that the attempt's chunks are durable. A document's first version is
 	// available to keyword search from this event on.
@@ -132,6 +137,7 @@ type (
 		Model   string  `json:"model"`
 		Vectors string  `json:"vectors,omitempty"` // external vector store; "" if stored with the chunks
 		Content Content `json:"content"`
+		Changed bool    `json:"changed,omitempty"` // see [Reread.Changed]
 	}
 	// DocumentPaused records that a run stopped gracefully, because its owner is stopping or
 	// another document has priority. A later run resumes it.

@@ -72,6 +72,7 @@ const (
 	FeatureMessagesAPI
 	FeatureTableReadings
 	FeatureFolderRules
+	FeatureRereads
 
 	FeatureUnverifiedEmail
 	FeatureSCIMRole
@@ -163,6 +164,7 @@ var features = [featureCount]struct {
 	FeatureMessagesAPI:   {FormatEighth, "the provider `anthropic` for a tenant's own LLM"},
 	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
 	FeatureFolderRules:   {FormatEighth, "access rules of folders, and listing the documents of a folder"},
+	FeatureRereads:       {FormatEighth, "counting and reprocessing outdated documents"},
 
 	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
 	FeatureSCIMRole:        {FormatEighth, "API keys with the role `scim`"},

@@ -87,6 +87,7 @@ func Fit(format int, events []Event) error {
 	for _, e := range events {
 		if format < FormatEighth {
 			dropMarks(e)
+			dropReader(e)
 		}
 		if format < FormatFourth {
 			dropWithin(e)

@@ -249,7 +249,7 @@ func (m *machine) recount() {
 			m.Fatalf("kept: %d in %s, counted %d", m.k.Documents.Count(s), s, counts[s])
 		}
 	}
-	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
+	for n := kb.PendingKeywordIndex; n <= kb.PendingReindex; n++ {
 		if needs[n] != m.k.Documents.CountInStage(n) {
 			m.Fatalf("kept: %d that lack %d, counted %d", m.k.Documents.CountInStage(n), n, needs[n])
 		}

@@ -69,11 +69,11 @@ func (ds *Documents) Start(id, attempt string) ([]Event, error) {
 		return nil, ErrStale
 	}
 	if d.Running && d.Crashes+1 >= MaxCrashes {
-		return []Event{&DocumentFailed{ID: id, Version: d.Version, Error: DocumentError{
+		return []Event{d.fail(DocumentError{
 			Reason:  ReasonQuarantined,
 			Stage:   stageOf(d.State),
 			Message: "the server stopped each time it processed this document; reprocess it to try again",
-		}}}, nil
+		})}, nil
 	}
 	e := &DocumentStarted{ID: id, Version: d.Version, Attempt: attempt, Stage: StateParsing}
 	if d.Attempt != "" && d.Chunked > 0 {
@@ -215,7 +215,7 @@ func (ds *Documents) RunFailed(id string, version int64, attempt string, cause D
 			&DocumentRetried{ID: id, Version: version, Error: cause, RetryAt: now.Add(delay), Progressed: progressed},
 		}, nil
 	}
-	return []Event{&DocumentFailed{ID: id, Version: version, Error: cause}}, nil
+	return []Event{d.fail(cause)}, nil
 }
 
 // Pause decides the orderly stop of all runs, so that they do not count as crashes.
@@ -324,7 +324,7 @@ const (
 	PendingKeywordIndex                     // not yet in the keyword index
 	PendingReplacement                      // chunked, but the previous version serves until the vectors exist
 	PendingVectors                          // available to keyword search only
-	PendingReindex                          // complete, but missing from the generation being built; see [Generations.Building]
+	PendingReindex                          // complete, but waits for a [Reread] or for [Generations.Building]
 )
 
 // PendingStage returns the pending stage of the newest version. It accepts a nil document.
@@ -332,6 +332,8 @@ func (d *Document) PendingStage() PendingStage {
 	switch {
 	case d == nil || !d.State.Pending():
 		return PendingNone
+	case d.isRereading():
+		return PendingReindex
 	case d.Chunked == 0:
 		return PendingKeywordIndex
 	}
@@ -340,6 +342,9 @@ func (d *Document) PendingStage() PendingStage {
 
 // StageAfterChunking returns the pending stage that the newest version has after chunking.
 func (d *Document) StageAfterChunking() PendingStage {
+	if d.isRereading() {
+		return PendingReindex
+	}
 	if d.Live != nil && d.Live.Embedded {
 		return PendingReplacement
 	}

@@ -29,6 +29,12 @@ func Redact(e Event) {
 		e.Source = e.Source.redacted()
 	case *DocumentUnchanged:
 		e.Source = e.Source.redacted()
+		if e.Content != nil {
+			e.Content = new(e.Content.redacted())
+		}
+		if e.Error != nil {
+			e.Error.Message = ""
+		}
 	case *DocumentChunked:
 		e.Content = e.Content.redacted()
 	case *DocumentIndexed:

@@ -1,6 +1,9 @@
 package kb
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // Adding a URL again refetches it as the next version of its document. That version starts with
 // the stored bytes. If the page is unchanged, all results derived from them are reused, and only
@@ -61,8 +64,13 @@ func applyFetched(d *Document, e *DocumentFetched) {
 func applyUnchanged(d *Document, e *DocumentUnchanged) {
 	live := *d.Live
 	live.Version = d.Version
+	if e.Content != nil {
+		live.Content = *e.Content
+	}
+
+	d.Reread = Reread{Error: e.Error}
 	d.Live, d.Unchanged, d.Refetch, d.Kept = &live, true, false, false
 	d.Source, d.MediaType = e.Source, cmp.Or(d.MediaType, e.Source.MediaType)
-	d.Running, d.Error = false, nil
+	d.Running, d.RetryAt, d.Error = false, time.Time{}, nil
 	d.Attempt, d.Chunked, d.Model, d.Content = live.Attempt, live.Chunks, live.Model, live.Content
 }

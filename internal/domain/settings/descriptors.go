@@ -236,6 +236,11 @@ var figuresDescriptors = []descriptor{
 		builtIn: 100,
 		check:   between(1, MaxDescriptions),
 	},
+	&setting[bool]{
+		path:    "figures.ocr",
+		field:   func(c *Config) **bool { return &c.Figures.OCR },
+		builtIn: true,
+	},
 }
 
 // visionDescriptors describes the settings of [VisionConfig].

@@ -3,11 +3,12 @@ package settings
 // MaxDescriptions is the highest value of figures.max_descriptions.
 const MaxDescriptions = 1000
 
-// FiguresConfig configures the descriptions that an LLM generates of figures. It is not part of [Effective],
+// FiguresConfig configures how figures are read and described. It is not part of [Effective],
 // because searches do not depend on it.
 type FiguresConfig struct {
 	Describe        *bool `json:"describe,omitempty"`
 	MaxDescriptions *int  `json:"max_descriptions,omitempty"` // for one document
+	OCR             *bool `json:"ocr,omitempty"`              // of illustrations; scans are always read
 }
 
 // ResolveFigures lays a knowledge base's settings over its tenant's and the built-in ones. It returns all settings,

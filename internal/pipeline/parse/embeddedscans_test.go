@@ -90,3 +90,26 @@ func TestTheVisibleTextOfAScanFollowsItsFigure_K9(t *testing.T) {
 		}
 	}
 }
+
+func TestIllustrationsCanBeSkippedButScansAreRead_K10(t *testing.T) {
+	scan, screenshot := parsetest.PNG(parsetest.Scan(620, 877)), parsetest.PNG(parsetest.Scan(640, 360))
+	for name, c := range map[string]struct {
+		source []byte
+		isRead bool
+	}{
+		"scan.docx":       {wordWith(t, scan, ""), true},
+		"screenshot.docx": {wordWith(t, screenshot, ""), false},
+		"screenshot.png":  {[]byte(screenshot), true},
+	} {
+		in := FromBytes(name, "", c.source)
+		in.OCR, in.Scan.OnlyScans = constantOCR{}, true
+		doc, err := Parse(t.Context(), in)
+		if err != nil || strings.Contains(doc.Text, "Recognized") != c.isRead || (len(doc.Warnings) == 0) != c.isRead {
+			t.Fatalf("%s: %+v, %v", name, doc, err)
+		}
+
+		if doc.LacksOCR || !parsetest.MustParse(t, name, "", c.source).LacksOCR {
+			t.Errorf("%s must lack OCR only without an engine", name)
+		}
+	}
+}

@@ -92,6 +92,7 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	}
 
 	core.LimitLinks(out)
+	out.LacksOCR = *j.LacksOCR
 	if *j.Uneven {
 		out.Warnings = append(out.Warnings, core.UnevenTable)
 	}
@@ -118,6 +119,7 @@ func (p *Parser) startJob(ctx context.Context, in Input) (*core.Job, core.Kind, 
 		EmbeddedBytes: new(int64),
 		DecodedPixels: new(int64),
 		Uneven:        new(bool),
+		LacksOCR:      new(bool),
 	}
 	if err := j.CheckContext(); err != nil {
 		return nil, core.KindUnknown, err

@@ -67,6 +67,8 @@ type Request struct {
 
 	// OCR reads the pictures that the worker hands out; nil: they say that they need it.
 	OCR parse.Recognizer
+	// StoredOCR has results of earlier parses. They are used even if OCR is nil.
+	StoredOCR pipeline.OCRResults
 	// OCRIsService says that OCR works on another machine.
 	OCRIsService bool
 	// Scan divides the OCR of a long scan among several parses.
@@ -135,6 +137,9 @@ func (p *Pool) parseInTurns(ctx context.Context, r Request) (*pipeline.Parsed, e
 	if (s.interrupted || needsPDFModule(err)) && !r.NoResume {
 		p.resume.keep(source, s.done)
 	}
+	if a.parsed != nil {
+		a.parsed.OCRResults = s.results.added
+	}
 	if a.parsed != nil && a.parsed.ScanPart != nil {
 		a.parsed.ScanPart.OCRTime = s.spent
 	}
@@ -146,6 +151,7 @@ func (p *Pool) suspend(ctx context.Context, s *scan) error {
 	key := sourceKey{suspended: s}
 	p.resume.keep(key, s.done)
 	s.done = transcripts{}
+	s.results.added = nil // the replay adds them again
 
 	err := p.wait(ctx, s.claim.awaitTurn)
 	s.done = p.resume.take(key)
@@ -242,7 +248,7 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, us
 		MediaType: r.MediaType,
 		Size:      r.Size,
 		Limits:    p.cfg.Limits,
-		OCR:       r.OCR != nil,
+		OCR:       r.OCR != nil || len(r.StoredOCR) > 0,
 		View:      r.view,
 		StopAtPDF: p.cfg.PDFModule.isPending() && !r.compiles,
 

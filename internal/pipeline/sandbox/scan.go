@@ -3,11 +3,13 @@ package sandbox
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
 
 	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 const (
@@ -31,13 +33,14 @@ var errSuspended = errors.New("the scan is suspended")
 // A parser's state cannot be saved. So a suspended job loses its process, and with it its memory. Its next attempt
 // replays the file: it draws the same pictures, whose text is known, until it reaches a new one.
 type scan struct {
-	claim     *claim // nil if the job takes no turns
-	engine    parse.Recognizer
+	claim     *claim           // nil if the job takes no turns
+	engine    parse.Recognizer // nil if there are only stored results
 	isService bool
 	programs  chan struct{} // see Pool.programs
 	timeLimit time.Duration
 
-	done     transcripts   // of this attempt and earlier ones
+	done     transcripts // of this attempt and earlier ones
+	results  ocrResults
 	spent    time.Duration // by the engine, outside of replays
 	furthest int           // the most pictures that an attempt has got through
 
@@ -56,6 +59,7 @@ func (p *Pool) newScan(r Request, c *claim) *scan {
 		programs:  p.programs,
 		timeLimit: p.cfg.OCRTime,
 		spent:     r.Scan.Known.OCRTime,
+		results:   ocrResults{stored: r.StoredOCR},
 	}
 }
 
@@ -131,8 +135,16 @@ func (s *scan) readOutOfTurn(job context.Context, p parse.Picture) ([]parse.Reco
 // read returns the known text of a picture, or asks the engine.
 func (s *scan) read(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
 	key := sha256.Sum256(p.Data)
-	if pages, ok := s.done.pages[key]; ok {
+	hash := hex.EncodeToString(key[:])
+	if pages, ok := s.results.find(hash); ok {
 		return pages, nil
+	}
+	if pages, ok := s.done.pages[key]; ok {
+		s.results.add(hash, pages)
+		return pages, nil
+	}
+	if s.engine == nil {
+		return nil, parseError(core.ReasonUnsupported, core.NeedsOCR, false, nil)
 	}
 
 	if !s.isService {
@@ -146,6 +158,7 @@ func (s *scan) read(ctx context.Context, p parse.Picture) ([]parse.Recognized, e
 	pages, err := s.callEngine(ctx, p)
 	if err == nil && ctx.Err() == nil {
 		s.done.add(key, pages)
+		s.results.add(hash, pages)
 	}
 	return pages, err
 }

@@ -50,6 +50,7 @@ func SettingFlags() []Setting {
 			"figures.max_descriptions",
 			"maximum number of figures that are described in one document",
 		},
+		{"ocr-figures", "figures.ocr", "read illustrations with OCR; scans are read either way"},
 		{
 			"vision-pages",
 			"vision.pages",

@@ -85,6 +85,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
 	folder := cmd.Flags().String("folder", "", "list only the documents in this `folder` and its subfolders")
 	withWarnings := cmd.Flags().Bool("with-warnings", false, "list only documents with warnings, and show those")
+	reader := cmd.Flags().String("reader", "", "filter by the `state` after an upgrade: outdated, reprocessing or changed")
 	orderBy := cmd.Flags().String(
 		"sort",
 		"",
@@ -105,6 +106,15 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 			}
 			req.States = append(req.States, state)
 		}
+		if *reader != "" {
+			var err error
+			if req.ReaderState, err = cmdutil.ParseEnumFlag[granaryv1.ReaderState]("--reader", *reader); err != nil {
+				return err
+			}
+			if _, err := fetchReprocessingCost(ctx, s, args[0]); err != nil { // an earlier server would list all
+				return err
+			}
+		}
 		if cmd.Flags().Changed("folder") {
 			var err error
 			if req.Folder, err = s.ResolveFolder(ctx, args[0], *folder); err != nil {
@@ -118,11 +128,14 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 		}
 		return out.Show(all, err, func() {
 			out.NoteUnknownKeys(all.GetUnknownKeys())
-			if *withWarnings {
+			switch {
+			case *withWarnings:
 				printWarnings(out, all.GetDocuments())
-				return
+			case *reader != "":
+				printReaderStates(out, all.GetDocuments())
+			default:
+				printDocuments(out, all.GetDocuments())
 			}
-			printDocuments(out, all.GetDocuments())
 		})
 	})
 	return cmd

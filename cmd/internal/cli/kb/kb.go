@@ -333,6 +333,7 @@ func printKnowledgeBase(o *output.Printer, k *granaryv1.KnowledgeBase) {
 		{"ready to promote", generationText(k, granaryv1.GenerationState_GENERATION_STATE_READY)},
 		{"rollback window", generationText(k, granaryv1.GenerationState_GENERATION_STATE_FORMER)},
 		{"records", recordsText(k.GetRecords())},
+		{"outdated", outdatedText(k)},
 		{"retention", retentionText(k.GetRetention())},
 		{"version history", historyText(o, k)},
 		{"replicas", replicasText(k)},
@@ -391,4 +392,18 @@ func recordsText(r *granaryv1.RecordStatus) string {
 		return fmt.Sprintf("%d; %d are being indexed again", r.GetCount(), r.GetOutdatedCount())
 	}
 	return fmt.Sprint(r.GetCount())
+}
+
+// outdatedText describes the documents whose text is from an older reader, or returns "".
+func outdatedText(k *granaryv1.KnowledgeBase) string {
+	pending := int(k.GetReaders().GetReprocessingCount())
+	all := int(k.GetReaders().GetOutdatedCount()) + pending
+
+	switch count := output.Plural(all, "document"); {
+	case pending > 0:
+		return fmt.Sprintf("%s, %d being reprocessed", count, pending)
+	case all > 0:
+		return fmt.Sprintf("%s; see granary doc reprocess %s --outdated", count, resource.KBID(k.GetName()))
+	}
+	return ""
 }

@@ -58,7 +58,7 @@ type Input struct {
 	Limits    Limits      // zero fields take the values of [DefaultLimits]
 	OCR       Recognizer  // reads images and scanned pages; if nil, their result reports that OCR is needed
 
-	// Scan applies to a PDF or TIFF file, unless that is embedded in another.
+	// Scan divides only a PDF or TIFF file that is not embedded in another.
 	Scan pipeline.ScanPlan
 
 	// Rows, if set, receives the rows of delimited text and of a workbook's visible sheets. The parsed text then
@@ -90,6 +90,7 @@ type Job struct {
 	Depth         int    // 0 for the top-level source, 1 for a file embedded in it, and so on
 	EmbeddedBytes *int64 // total size of the embedded files parsed so far
 	Uneven        *bool  // a table's rows did not match its header, in the source or an embedded file
+	LacksOCR      *bool  // see [pipeline.Parsed.LacksOCR]
 
 	Picture       PictureOptions // for an embedded picture
 	DecodedPixels *int64         // of the embedded pictures so far

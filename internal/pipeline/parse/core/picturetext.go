@@ -18,6 +18,8 @@ type PictureOptions struct {
 	// OnlyWarn is for readers that do not know whether a picture is cropped or deleted. Its text may be meant to be
 	// hidden, so a scan causes a warning instead.
 	OnlyWarn bool
+	// OnlyScans skips an illustration.
+	OnlyScans bool
 }
 
 // MayShowText reports whether a picture has enough pixels for a few legible lines.
@@ -70,7 +72,8 @@ func (p *Pictures) ReadTexts(j *Job, doc *pipeline.Parsed) error {
 
 		text := &pipeline.Parsed{Warnings: []string{"not checked for text: the image is corrupt"}}
 		if data, err := j.Zip.ReadPicture(use.ID); err == nil {
-			if text, err = j.PictureText(data, PictureOptions{Shown: ShownPart(use.ID)}); err != nil {
+			options := PictureOptions{Shown: ShownPart(use.ID), OnlyScans: j.In.Scan.OnlyScans}
+			if text, err = j.PictureText(data, options); err != nil {
 				return err
 			}
 		}

@@ -39,3 +39,15 @@ const OCRTimeUsedUp = "OCR_TIME_USED_UP"
 // NeedsOCR is the advice in a warning about text that only OCR can read.
 const NeedsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, " +
 	"then reprocess the document"
+
+// RequireOCR reports whether the job has OCR. Call it only for a picture that would be read: if there is no OCR, the
+// result says that it lacks some.
+func (j *Job) RequireOCR() bool {
+	if j.In.OCR == nil {
+		*j.LacksOCR = true
+	}
+	return j.In.OCR != nil
+}
+
+// FiguresAreOff ends a warning about an illustration that was skipped on purpose.
+const FiguresAreOff = ", because figures.ocr is off"

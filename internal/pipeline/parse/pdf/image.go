@@ -30,7 +30,7 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if j.Depth > 0 && f.pages() == 1 {
 		return f.readEmbedded()
 	}
-	if j.In.OCR == nil {
+	if !j.RequireOCR() {
 		return f.withoutText()
 	}
 	pages, err := f.read()

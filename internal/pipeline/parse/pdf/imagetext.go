@@ -47,13 +47,32 @@ func (f *imageFile) mayBeScan() bool {
 	return textdetect.MayBeScan(grey, nil)
 }
 
-// showsText reports whether an embedded picture has enough text to be read. A sheet of paper needs the least.
-func showsText(grey *image.Gray, options core.PictureOptions) bool {
-	const minSheetWidth, minSheetRatio, maxSheetRatio = 600, 1.25, 1.45 // US Letter has 1.29, and A4 1.41
+// The ratio of height to width of a sheet of paper. US Letter has 1.29, and A4 1.41.
+const minSheetRatio, maxSheetRatio = 1.25, 1.45
+
+// isSheet reports whether a picture has the size and shape of an upright sheet of paper.
+func isSheet(grey *image.Gray) bool {
+	const minWidth = 600
 
 	ratio := float64(grey.Rect.Dy()) / float64(grey.Rect.Dx())
+	return grey.Rect.Dx() >= minWidth && ratio >= minSheetRatio && ratio <= maxSheetRatio
+}
+
+// mayBePastedScan reports whether a picture is full of text, and no wider than paper. Most screenshots are wider.
+func mayBePastedScan(width, height float64, letters int) bool {
+	return letters >= textdetect.Page && width <= maxSheetRatio*height
+}
+
+// isIllustration reports whether an embedded picture that shows text is something else than a scan.
+func isIllustration(grey *image.Gray) bool {
+	width, height := float64(grey.Rect.Dx()), float64(grey.Rect.Dy())
+	return !isSheet(grey) && !mayBePastedScan(width, height, textdetect.Letters(grey, nil))
+}
+
+// showsText reports whether an embedded picture has enough text to be read. A sheet of paper needs the least.
+func showsText(grey *image.Gray, options core.PictureOptions) bool {
 	switch {
-	case grey.Rect.Dx() >= minSheetWidth && ratio >= minSheetRatio && ratio <= maxSheetRatio:
+	case isSheet(grey):
 		return textdetect.MayBeScan(grey, nil)
 	case options.OnlyWarn: // it may be a letterhead
 		return textdetect.Letters(grey, nil) >= textdetect.Page
@@ -85,12 +104,15 @@ func (f *imageFile) readEmbedded() (*pipeline.Parsed, error) {
 	}
 
 	grey := greyPart(decoded, cmp.Or(j.Picture.Shown, pipeline.WholePage()))
+	reduced := textdetect.Reduce(grey)
 	switch {
-	case !showsText(textdetect.Reduce(grey), j.Picture):
+	case !showsText(reduced, j.Picture):
 		return result()
 	case j.Picture.OnlyWarn:
 		return result("the text was not extracted; save the file as PDF to have it read with OCR")
-	case j.In.OCR == nil:
+	case j.Picture.OnlyScans && isIllustration(reduced):
+		return result("the text was not extracted" + core.FiguresAreOff)
+	case !j.RequireOCR():
 		return result("the text was not extracted; " + core.NeedsOCR)
 	}
 

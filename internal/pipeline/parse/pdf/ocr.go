@@ -127,6 +127,8 @@ func (s *ocrPages) skipPages(numbers []int, err error) error {
 	default:
 		s.failed = append(s.failed, numbers...)
 	}
+
+	*s.job.LacksOCR = true
 	if s.cause == nil {
 		s.cause = err
 	}

@@ -100,6 +100,7 @@ type pdfDoc struct {
 
 	// Page numbers with missing text, by cause.
 	damaged, pictures, mostlyPictures, unreadPictures, drawings, outlined, garbled, poorLayers, tooManyAnnotations []int
+	illustrations                                                                                                  []int // with pictures of text that figures.ocr excludes
 
 	inspector    inspector
 	mayBePhotos  []int // pages without a text layer, of which OCR has read little or nothing
@@ -271,6 +272,7 @@ func (d *pdfDoc) reportPages(out *pipeline.Parsed) {
 	warn("no text layer: only images on ", d.pictures, advice)
 	warn("an image covers ", d.mostlyPictures, ", and its text was not extracted"+advice)
 	warn("text in the images on ", d.unreadPictures, " was not extracted"+advice)
+	warn("text in the images on ", d.illustrations, " was not extracted"+core.FiguresAreOff)
 	warn("text that is drawn as outlines on ", d.outlined, " was not extracted"+advice)
 	warn("the fonts on ", d.garbled, " have no Unicode mapping, so text is missing or garbled"+advice)
 	warn("the scanned text on ", d.poorLayers, " has many misread words"+advice)
@@ -281,6 +283,7 @@ func (d *pdfDoc) reportPages(out *pipeline.Parsed) {
 	hard := d.ocrPages.hardPages()
 	hard.mark(pipeline.TextRecognized, d.readPictures)
 	hard.mark(pipeline.TextPartial, d.pictures, d.mostlyPictures, d.unreadPictures, d.outlined, d.drawings)
+	hard.mark(pipeline.TextPartial, d.illustrations)
 	hard.mark(pipeline.TextUnreliable, d.garbled, d.poorLayers)
 
 	// A file without any text keeps its warnings, because they may be the explanation.

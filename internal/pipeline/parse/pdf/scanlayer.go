@@ -135,7 +135,7 @@ func evenOutSizes(lines []pdfLine) {
 // replacePoorLayer returns the result of OCR if that is better than the lines of a poor text layer. Otherwise it
 // keeps them, and records the page for a warning.
 func (d *pdfDoc) replacePoorLayer(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
-	if d.job.In.OCR != nil {
+	if d.job.RequireOCR() {
 		isBetter := func(found []pdfLine) bool { return qualityOf(found).improvesOn(qualityOf(lines)) }
 		found, err := d.ocrPages.readOptional(number, p.ocrInput(nil), isBetter)
 		if err != nil || found != nil {

@@ -62,7 +62,7 @@ func (d *pdfDoc) replaceGarbled(p *pdfPage, number int, lines []pdfLine, share f
 	}
 
 	// If only a few characters are garbled, the text layer is still better than the result of OCR.
-	if d.job.In.OCR != nil && share >= ocrGarbledShare {
+	if share >= ocrGarbledShare && d.job.RequireOCR() {
 		pages, err := d.ocrPages.read(number, 1, p.ocrInput(nil))
 		if err != nil {
 			return nil, err
@@ -93,7 +93,7 @@ func (d *pdfDoc) readScan(p *pdfPage, number int, lines []pdfLine, unread *[]int
 	if len(lines) > 0 && !d.inspector.mayBeScan(p, lines) {
 		return d.withPictures(p, number, lines)
 	}
-	if d.job.In.OCR == nil {
+	if !d.job.RequireOCR() {
 		if len(lines) == 0 {
 			d.mayBePhotos = append(d.mayBePhotos, number)
 		}
@@ -122,7 +122,7 @@ func (d *pdfDoc) withUnreadText(
 	letters int,
 	unread *[]int,
 ) ([]pdfLine, error) {
-	if d.job.In.OCR == nil {
+	if !d.job.RequireOCR() {
 		*unread = append(*unread, number)
 		return lines, nil
 	}
@@ -180,8 +180,15 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 			return d.withUnreadText(p, number, own, letters, &d.mostlyPictures)
 		}
 
+		if d.job.In.Scan.OnlyScans && !mayBePastedScan(float64(area.width()), float64(area.height()), letters) {
+			if isPassage {
+				d.illustrations = append(d.illustrations, number)
+			}
+			continue
+		}
+
 		var found []pdfLine
-		if d.job.In.OCR != nil && letters >= textdetect.Word {
+		if letters >= textdetect.Word && d.job.RequireOCR() {
 			var err error
 			found, err = d.ocrPages.readOptional(number, p.ocrInput(&area, known...), nil)
 			if err != nil {

@@ -911,7 +911,7 @@ func (x *EffectiveConfig) GetTenantVersion() int64 {
 	return 0
 }
 
-// Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+// Settings for how figures and picture files are read and described. A change applies
 // to documents processed afterwards, and to the others when they are reindexed.
 type FiguresConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -919,8 +919,11 @@ type FiguresConfig struct {
 	Describe *bool `protobuf:"varint,1,opt,name=describe,proto3,oneof" json:"describe,omitempty"`
 	// Maximum number of different pictures that are described in one document. Default: 100.
 	MaxDescriptions *int32 `protobuf:"varint,2,opt,name=max_descriptions,json=maxDescriptions,proto3,oneof" json:"max_descriptions,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether OCR reads the illustrations in PDFs, Word files and slides, such as screenshots. Scans and
+	// image files are read either way. Default: true.
+	Ocr           *bool `protobuf:"varint,3,opt,name=ocr,proto3,oneof" json:"ocr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FiguresConfig) Reset() {
@@ -965,6 +968,13 @@ func (x *FiguresConfig) GetMaxDescriptions() int32 {
 		return *x.MaxDescriptions
 	}
 	return 0
+}
+
+func (x *FiguresConfig) GetOcr() bool {
+	if x != nil && x.Ocr != nil {
+		return *x.Ocr
+	}
+	return false
 }
 
 // Settings for reading pages with an LLM. A change applies to documents processed afterwards, and to
@@ -1131,13 +1141,15 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0etenant_version\x18\x04 \x01(\x03R\rtenantVersion\x1aS\n" +
 	"\fSourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x17.granary.v1.ConfigLayerR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x17.granary.v1.ConfigLayerR\x05value:\x028\x01\"\xad\x01\n" +
 	"\rFiguresConfig\x12\x1f\n" +
 	"\bdescribe\x18\x01 \x01(\bH\x00R\bdescribe\x88\x01\x01\x12:\n" +
 	"\x10max_descriptions\x18\x02 \x01(\x05B\n" +
-	"\xbaH\a\x1a\x05\x18\xe8\a(\x01H\x01R\x0fmaxDescriptions\x88\x01\x01B\v\n" +
+	"\xbaH\a\x1a\x05\x18\xe8\a(\x01H\x01R\x0fmaxDescriptions\x88\x01\x01\x12\x15\n" +
+	"\x03ocr\x18\x03 \x01(\bH\x02R\x03ocr\x88\x01\x01B\v\n" +
 	"\t_describeB\x13\n" +
-	"\x11_max_descriptions\"\x94\x01\n" +
+	"\x11_max_descriptionsB\x06\n" +
+	"\x04_ocr\"\x94\x01\n" +
 	"\fVisionConfig\x12>\n" +
 	"\x05pages\x18\x01 \x01(\x0e2\x17.granary.v1.VisionPagesB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x05pages\x88\x01\x01\x12,\n" +

@@ -165,6 +165,63 @@ func (OnDuplicate) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
 }
 
+// How the text of a document relates to the server's current reader (parser) of its file type.
+type ReaderState int32
+
+const (
+	// There is nothing to do or to report.
+	ReaderState_READER_STATE_UNSPECIFIED ReaderState = 0
+	// The text is from an older version of the reader.
+	ReaderState_READER_STATE_OUTDATED ReaderState = 1
+	// DOCUMENT_ACTION_REPROCESS_OUTDATED is in progress.
+	ReaderState_READER_STATE_REPROCESSING ReaderState = 2
+	// That action has changed the text. This state lasts until the document's next version.
+	ReaderState_READER_STATE_CHANGED ReaderState = 3
+)
+
+// Enum value maps for ReaderState.
+var (
+	ReaderState_name = map[int32]string{
+		0: "READER_STATE_UNSPECIFIED",
+		1: "READER_STATE_OUTDATED",
+		2: "READER_STATE_REPROCESSING",
+		3: "READER_STATE_CHANGED",
+	}
+	ReaderState_value = map[string]int32{
+		"READER_STATE_UNSPECIFIED":  0,
+		"READER_STATE_OUTDATED":     1,
+		"READER_STATE_REPROCESSING": 2,
+		"READER_STATE_CHANGED":      3,
+	}
+)
+
+func (x ReaderState) Enum() *ReaderState {
+	p := new(ReaderState)
+	*p = x
+	return p
+}
+
+func (x ReaderState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReaderState) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_document_proto_enumTypes[2].Descriptor()
+}
+
+func (ReaderState) Type() protoreflect.EnumType {
+	return &file_granary_v1_document_proto_enumTypes[2]
+}
+
+func (x ReaderState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReaderState.Descriptor instead.
+func (ReaderState) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+}
+
 // What a bulk call did with one record.
 type RecordOutcome int32
 
@@ -207,11 +264,11 @@ func (x RecordOutcome) String() string {
 }
 
 func (RecordOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_granary_v1_document_proto_enumTypes[2].Descriptor()
+	return file_granary_v1_document_proto_enumTypes[3].Descriptor()
 }
 
 func (RecordOutcome) Type() protoreflect.EnumType {
-	return &file_granary_v1_document_proto_enumTypes[2]
+	return &file_granary_v1_document_proto_enumTypes[3]
 }
 
 func (x RecordOutcome) Number() protoreflect.EnumNumber {
@@ -220,7 +277,7 @@ func (x RecordOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordOutcome.Descriptor instead.
 func (RecordOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
 }
 
 // The action that BatchChangeDocuments applies.
@@ -237,6 +294,9 @@ const (
 	DocumentAction_DOCUMENT_ACTION_DELETE DocumentAction = 4
 	// Sets and removes metadata keys. Other keys are unchanged.
 	DocumentAction_DOCUMENT_ACTION_EDIT_METADATA DocumentAction = 5
+	// Reprocesses the documents with READER_STATE_OUTDATED, after all other work. One that fails, is
+	// cancelled or would lose the text of its scans becomes ready again with its old text.
+	DocumentAction_DOCUMENT_ACTION_REPROCESS_OUTDATED DocumentAction = 6
 )
 
 // Enum value maps for DocumentAction.
@@ -248,14 +308,16 @@ var (
 		3: "DOCUMENT_ACTION_CANCEL",
 		4: "DOCUMENT_ACTION_DELETE",
 		5: "DOCUMENT_ACTION_EDIT_METADATA",
+		6: "DOCUMENT_ACTION_REPROCESS_OUTDATED",
 	}
 	DocumentAction_value = map[string]int32{
-		"DOCUMENT_ACTION_UNSPECIFIED":   0,
-		"DOCUMENT_ACTION_RETRY":         1,
-		"DOCUMENT_ACTION_REPROCESS":     2,
-		"DOCUMENT_ACTION_CANCEL":        3,
-		"DOCUMENT_ACTION_DELETE":        4,
-		"DOCUMENT_ACTION_EDIT_METADATA": 5,
+		"DOCUMENT_ACTION_UNSPECIFIED":        0,
+		"DOCUMENT_ACTION_RETRY":              1,
+		"DOCUMENT_ACTION_REPROCESS":          2,
+		"DOCUMENT_ACTION_CANCEL":             3,
+		"DOCUMENT_ACTION_DELETE":             4,
+		"DOCUMENT_ACTION_EDIT_METADATA":      5,
+		"DOCUMENT_ACTION_REPROCESS_OUTDATED": 6,
 	}
 )
 
@@ -270,11 +332,11 @@ func (x DocumentAction) String() string {
 }
 
 func (DocumentAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_granary_v1_document_proto_enumTypes[3].Descriptor()
+	return file_granary_v1_document_proto_enumTypes[4].Descriptor()
 }
 
 func (DocumentAction) Type() protoreflect.EnumType {
-	return &file_granary_v1_document_proto_enumTypes[3]
+	return &file_granary_v1_document_proto_enumTypes[4]
 }
 
 func (x DocumentAction) Number() protoreflect.EnumNumber {
@@ -283,7 +345,7 @@ func (x DocumentAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentAction.Descriptor instead.
 func (DocumentAction) EnumDescriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
 }
 
 // The format of a document's extracted text.
@@ -324,11 +386,11 @@ func (x TextFormat) String() string {
 }
 
 func (TextFormat) Descriptor() protoreflect.EnumDescriptor {
-	return file_granary_v1_document_proto_enumTypes[4].Descriptor()
+	return file_granary_v1_document_proto_enumTypes[5].Descriptor()
 }
 
 func (TextFormat) Type() protoreflect.EnumType {
-	return &file_granary_v1_document_proto_enumTypes[4]
+	return &file_granary_v1_document_proto_enumTypes[5]
 }
 
 func (x TextFormat) Number() protoreflect.EnumNumber {
@@ -337,7 +399,7 @@ func (x TextFormat) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TextFormat.Descriptor instead.
 func (TextFormat) EnumDescriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{5}
 }
 
 // A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
@@ -631,6 +693,96 @@ func (x *DocumentError) GetRetryTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// The most that DOCUMENT_ACTION_REPROCESS_OUTDATED takes for some documents.
+type ReprocessingCost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DocumentCount int64                  `protobuf:"varint,1,opt,name=document_count,json=documentCount,proto3" json:"document_count,omitempty"`
+	SourceBytes   int64                  `protobuf:"varint,2,opt,name=source_bytes,json=sourceBytes,proto3" json:"source_bytes,omitempty"`
+	// Pages, slides and sheets. Other formats have none.
+	PageCount int64 `protobuf:"varint,3,opt,name=page_count,json=pageCount,proto3" json:"page_count,omitempty"`
+	// The pages of PDFs and image files without stored results of OCR. Only those with a scan, or
+	// with a picture of text, go to OCR.
+	OcrPageCount int64 `protobuf:"varint,4,opt,name=ocr_page_count,json=ocrPageCount,proto3" json:"ocr_page_count,omitempty"`
+	// The other documents without such results, if their format can have pictures that go to OCR.
+	OcrDocumentCount int64 `protobuf:"varint,5,opt,name=ocr_document_count,json=ocrDocumentCount,proto3" json:"ocr_document_count,omitempty"`
+	// The chunks that have vectors. Only those whose text changes are embedded again.
+	EmbeddedChunkCount int64 `protobuf:"varint,6,opt,name=embedded_chunk_count,json=embeddedChunkCount,proto3" json:"embedded_chunk_count,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *ReprocessingCost) Reset() {
+	*x = ReprocessingCost{}
+	mi := &file_granary_v1_document_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReprocessingCost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReprocessingCost) ProtoMessage() {}
+
+func (x *ReprocessingCost) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReprocessingCost.ProtoReflect.Descriptor instead.
+func (*ReprocessingCost) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReprocessingCost) GetDocumentCount() int64 {
+	if x != nil {
+		return x.DocumentCount
+	}
+	return 0
+}
+
+func (x *ReprocessingCost) GetSourceBytes() int64 {
+	if x != nil {
+		return x.SourceBytes
+	}
+	return 0
+}
+
+func (x *ReprocessingCost) GetPageCount() int64 {
+	if x != nil {
+		return x.PageCount
+	}
+	return 0
+}
+
+func (x *ReprocessingCost) GetOcrPageCount() int64 {
+	if x != nil {
+		return x.OcrPageCount
+	}
+	return 0
+}
+
+func (x *ReprocessingCost) GetOcrDocumentCount() int64 {
+	if x != nil {
+		return x.OcrDocumentCount
+	}
+	return 0
+}
+
+func (x *ReprocessingCost) GetEmbeddedChunkCount() int64 {
+	if x != nil {
+		return x.EmbeddedChunkCount
+	}
+	return 0
+}
+
 // A document in a knowledge base.
 type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -684,8 +836,14 @@ type Document struct {
 	Origin string `protobuf:"bytes,31,opt,name=origin,proto3" json:"origin,omitempty"`
 	// All metadata with its types. Empty if all values are strings.
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,32,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The URL returned unchanged content, so this version was not processed.
+	// This version has the chunks of the one before: its URL returned unchanged content, or
+	// DOCUMENT_ACTION_REPROCESS_OUTDATED did not replace them.
 	Unchanged bool `protobuf:"varint,33,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// The version of the reader that extracted the searchable text. Each file type counts from 0.
+	ReaderVersion int32       `protobuf:"varint,170,opt,name=reader_version,json=readerVersion,proto3" json:"reader_version,omitempty"`
+	ReaderState   ReaderState `protobuf:"varint,171,opt,name=reader_state,json=readerState,proto3,enum=granary.v1.ReaderState" json:"reader_state,omitempty"`
+	// Why DOCUMENT_ACTION_REPROCESS_OUTDATED has left the document with its old text.
+	ReaderError *DocumentError `protobuf:"bytes,172,opt,name=reader_error,json=readerError,proto3" json:"reader_error,omitempty"`
 	// The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
 	Site string `protobuf:"bytes,34,opt,name=site,proto3" json:"site,omitempty"`
 	// The connector that the document was synced by: knowledgeBases/{kb}/connectors/{connector}.
@@ -723,7 +881,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_granary_v1_document_proto_msgTypes[3]
+	mi := &file_granary_v1_document_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +893,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[3]
+	mi := &file_granary_v1_document_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +906,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Document) GetName() string {
@@ -954,6 +1112,27 @@ func (x *Document) GetUnchanged() bool {
 	return false
 }
 
+func (x *Document) GetReaderVersion() int32 {
+	if x != nil {
+		return x.ReaderVersion
+	}
+	return 0
+}
+
+func (x *Document) GetReaderState() ReaderState {
+	if x != nil {
+		return x.ReaderState
+	}
+	return ReaderState_READER_STATE_UNSPECIFIED
+}
+
+func (x *Document) GetReaderError() *DocumentError {
+	if x != nil {
+		return x.ReaderError
+	}
+	return nil
+}
+
 func (x *Document) GetSite() string {
 	if x != nil {
 		return x.Site
@@ -1087,7 +1266,7 @@ type DocumentSpec struct {
 
 func (x *DocumentSpec) Reset() {
 	*x = DocumentSpec{}
-	mi := &file_granary_v1_document_proto_msgTypes[4]
+	mi := &file_granary_v1_document_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1278,7 @@ func (x *DocumentSpec) String() string {
 func (*DocumentSpec) ProtoMessage() {}
 
 func (x *DocumentSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[4]
+	mi := &file_granary_v1_document_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1291,7 @@ func (x *DocumentSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentSpec.ProtoReflect.Descriptor instead.
 func (*DocumentSpec) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DocumentSpec) GetKnowledgeBase() string {
@@ -1269,7 +1448,7 @@ type CreateDocumentRequest struct {
 
 func (x *CreateDocumentRequest) Reset() {
 	*x = CreateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[5]
+	mi := &file_granary_v1_document_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1460,7 @@ func (x *CreateDocumentRequest) String() string {
 func (*CreateDocumentRequest) ProtoMessage() {}
 
 func (x *CreateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[5]
+	mi := &file_granary_v1_document_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1473,7 @@ func (x *CreateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CreateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreateDocumentRequest) GetSpec() *DocumentSpec {
@@ -1433,7 +1612,7 @@ type ChunkList struct {
 
 func (x *ChunkList) Reset() {
 	*x = ChunkList{}
-	mi := &file_granary_v1_document_proto_msgTypes[6]
+	mi := &file_granary_v1_document_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1624,7 @@ func (x *ChunkList) String() string {
 func (*ChunkList) ProtoMessage() {}
 
 func (x *ChunkList) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[6]
+	mi := &file_granary_v1_document_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1637,7 @@ func (x *ChunkList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChunkList.ProtoReflect.Descriptor instead.
 func (*ChunkList) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChunkList) GetChunks() []*SourceChunk {
@@ -1493,7 +1672,7 @@ type SourceChunk struct {
 
 func (x *SourceChunk) Reset() {
 	*x = SourceChunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[7]
+	mi := &file_granary_v1_document_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1684,7 @@ func (x *SourceChunk) String() string {
 func (*SourceChunk) ProtoMessage() {}
 
 func (x *SourceChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[7]
+	mi := &file_granary_v1_document_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1697,7 @@ func (x *SourceChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceChunk.ProtoReflect.Descriptor instead.
 func (*SourceChunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SourceChunk) GetText() string {
@@ -1562,7 +1741,7 @@ type CreateDocumentResponse struct {
 
 func (x *CreateDocumentResponse) Reset() {
 	*x = CreateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[8]
+	mi := &file_granary_v1_document_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1753,7 @@ func (x *CreateDocumentResponse) String() string {
 func (*CreateDocumentResponse) ProtoMessage() {}
 
 func (x *CreateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[8]
+	mi := &file_granary_v1_document_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1766,7 @@ func (x *CreateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CreateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateDocumentResponse) GetDocument() *Document {
@@ -1627,7 +1806,7 @@ type BatchCreateDocumentsRequest struct {
 
 func (x *BatchCreateDocumentsRequest) Reset() {
 	*x = BatchCreateDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[9]
+	mi := &file_granary_v1_document_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1818,7 @@ func (x *BatchCreateDocumentsRequest) String() string {
 func (*BatchCreateDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCreateDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[9]
+	mi := &file_granary_v1_document_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1831,7 @@ func (x *BatchCreateDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCreateDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BatchCreateDocumentsRequest) GetParent() string {
@@ -1699,7 +1878,7 @@ type FileDocument struct {
 
 func (x *FileDocument) Reset() {
 	*x = FileDocument{}
-	mi := &file_granary_v1_document_proto_msgTypes[10]
+	mi := &file_granary_v1_document_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1890,7 @@ func (x *FileDocument) String() string {
 func (*FileDocument) ProtoMessage() {}
 
 func (x *FileDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[10]
+	mi := &file_granary_v1_document_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1903,7 @@ func (x *FileDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileDocument.ProtoReflect.Descriptor instead.
 func (*FileDocument) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FileDocument) GetFile() string {
@@ -1766,7 +1945,7 @@ type BatchCreateDocumentsResponse struct {
 
 func (x *BatchCreateDocumentsResponse) Reset() {
 	*x = BatchCreateDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[11]
+	mi := &file_granary_v1_document_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1957,7 @@ func (x *BatchCreateDocumentsResponse) String() string {
 func (*BatchCreateDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCreateDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[11]
+	mi := &file_granary_v1_document_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1970,7 @@ func (x *BatchCreateDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCreateDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BatchCreateDocumentsResponse) GetBatch() string {
@@ -1850,7 +2029,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2041,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2054,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Record) GetDocumentId() string {
@@ -1996,7 +2175,7 @@ type FieldRoles struct {
 
 func (x *FieldRoles) Reset() {
 	*x = FieldRoles{}
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2187,7 @@ func (x *FieldRoles) String() string {
 func (*FieldRoles) ProtoMessage() {}
 
 func (x *FieldRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2200,7 @@ func (x *FieldRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldRoles.ProtoReflect.Descriptor instead.
 func (*FieldRoles) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FieldRoles) GetId() []string {
@@ -2074,7 +2253,7 @@ type RecordResult struct {
 
 func (x *RecordResult) Reset() {
 	*x = RecordResult{}
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2265,7 @@ func (x *RecordResult) String() string {
 func (*RecordResult) ProtoMessage() {}
 
 func (x *RecordResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2278,7 @@ func (x *RecordResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordResult.ProtoReflect.Descriptor instead.
 func (*RecordResult) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RecordResult) GetOutcome() RecordOutcome {
@@ -2149,7 +2328,7 @@ type BatchUpsertDocumentsRequest struct {
 
 func (x *BatchUpsertDocumentsRequest) Reset() {
 	*x = BatchUpsertDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2340,7 @@ func (x *BatchUpsertDocumentsRequest) String() string {
 func (*BatchUpsertDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchUpsertDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2353,7 @@ func (x *BatchUpsertDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUpsertDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchUpsertDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BatchUpsertDocumentsRequest) GetParent() string {
@@ -2225,7 +2404,7 @@ type BatchUpsertDocumentsResponse struct {
 
 func (x *BatchUpsertDocumentsResponse) Reset() {
 	*x = BatchUpsertDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2237,7 +2416,7 @@ func (x *BatchUpsertDocumentsResponse) String() string {
 func (*BatchUpsertDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchUpsertDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2250,7 +2429,7 @@ func (x *BatchUpsertDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUpsertDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchUpsertDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BatchUpsertDocumentsResponse) GetResults() []*RecordResult {
@@ -2286,7 +2465,7 @@ type MetadataUpdate struct {
 
 func (x *MetadataUpdate) Reset() {
 	*x = MetadataUpdate{}
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2477,7 @@ func (x *MetadataUpdate) String() string {
 func (*MetadataUpdate) ProtoMessage() {}
 
 func (x *MetadataUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2490,7 @@ func (x *MetadataUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataUpdate.ProtoReflect.Descriptor instead.
 func (*MetadataUpdate) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MetadataUpdate) GetDocumentId() string {
@@ -2363,7 +2542,7 @@ type BatchUpdateDocumentsRequest struct {
 
 func (x *BatchUpdateDocumentsRequest) Reset() {
 	*x = BatchUpdateDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2375,7 +2554,7 @@ func (x *BatchUpdateDocumentsRequest) String() string {
 func (*BatchUpdateDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchUpdateDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2388,7 +2567,7 @@ func (x *BatchUpdateDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUpdateDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchUpdateDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BatchUpdateDocumentsRequest) GetParent() string {
@@ -2422,7 +2601,7 @@ type BatchUpdateDocumentsResponse struct {
 
 func (x *BatchUpdateDocumentsResponse) Reset() {
 	*x = BatchUpdateDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2613,7 @@ func (x *BatchUpdateDocumentsResponse) String() string {
 func (*BatchUpdateDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchUpdateDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2626,7 @@ func (x *BatchUpdateDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUpdateDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchUpdateDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BatchUpdateDocumentsResponse) GetResults() []*RecordResult {
@@ -2470,7 +2649,7 @@ type BatchCancelDocumentsRequest struct {
 
 func (x *BatchCancelDocumentsRequest) Reset() {
 	*x = BatchCancelDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2661,7 @@ func (x *BatchCancelDocumentsRequest) String() string {
 func (*BatchCancelDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2674,7 @@ func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BatchCancelDocumentsRequest) GetParent() string {
@@ -2529,7 +2708,7 @@ type BatchCancelDocumentsResponse struct {
 
 func (x *BatchCancelDocumentsResponse) Reset() {
 	*x = BatchCancelDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2720,7 @@ func (x *BatchCancelDocumentsResponse) String() string {
 func (*BatchCancelDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2733,7 @@ func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BatchCancelDocumentsResponse) GetStateCounts() map[string]int64 {
@@ -2577,7 +2756,7 @@ type UploadDocumentRequest struct {
 
 func (x *UploadDocumentRequest) Reset() {
 	*x = UploadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2768,7 @@ func (x *UploadDocumentRequest) String() string {
 func (*UploadDocumentRequest) ProtoMessage() {}
 
 func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2781,7 @@ func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UploadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UploadDocumentRequest) GetPart() isUploadDocumentRequest_Part {
@@ -2660,7 +2839,7 @@ type UploadDocumentResponse struct {
 
 func (x *UploadDocumentResponse) Reset() {
 	*x = UploadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2672,7 +2851,7 @@ func (x *UploadDocumentResponse) String() string {
 func (*UploadDocumentResponse) ProtoMessage() {}
 
 func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2685,7 +2864,7 @@ func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UploadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UploadDocumentResponse) GetDocument() *Document {
@@ -2723,7 +2902,7 @@ type BatchUploadDocumentsRequest struct {
 
 func (x *BatchUploadDocumentsRequest) Reset() {
 	*x = BatchUploadDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2914,7 @@ func (x *BatchUploadDocumentsRequest) String() string {
 func (*BatchUploadDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchUploadDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2927,7 @@ func (x *BatchUploadDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUploadDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchUploadDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BatchUploadDocumentsRequest) GetParent() string {
@@ -2785,7 +2964,7 @@ type DocumentUpload struct {
 
 func (x *DocumentUpload) Reset() {
 	*x = DocumentUpload{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2976,7 @@ func (x *DocumentUpload) String() string {
 func (*DocumentUpload) ProtoMessage() {}
 
 func (x *DocumentUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2989,7 @@ func (x *DocumentUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpload.ProtoReflect.Descriptor instead.
 func (*DocumentUpload) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DocumentUpload) GetSpec() *DocumentSpec {
@@ -2837,7 +3016,7 @@ type BatchUploadDocumentsResponse struct {
 
 func (x *BatchUploadDocumentsResponse) Reset() {
 	*x = BatchUploadDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3028,7 @@ func (x *BatchUploadDocumentsResponse) String() string {
 func (*BatchUploadDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchUploadDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3041,7 @@ func (x *BatchUploadDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUploadDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchUploadDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BatchUploadDocumentsResponse) GetResults() []*UploadResult {
@@ -2887,7 +3066,7 @@ type UploadResult struct {
 
 func (x *UploadResult) Reset() {
 	*x = UploadResult{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2899,7 +3078,7 @@ func (x *UploadResult) String() string {
 func (*UploadResult) ProtoMessage() {}
 
 func (x *UploadResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2912,7 +3091,7 @@ func (x *UploadResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadResult.ProtoReflect.Descriptor instead.
 func (*UploadResult) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UploadResult) GetDocument() *Document {
@@ -2963,7 +3142,7 @@ type UploadError struct {
 
 func (x *UploadError) Reset() {
 	*x = UploadError{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3154,7 @@ func (x *UploadError) String() string {
 func (*UploadError) ProtoMessage() {}
 
 func (x *UploadError) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3167,7 @@ func (x *UploadError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadError.ProtoReflect.Descriptor instead.
 func (*UploadError) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UploadError) GetCode() int32 {
@@ -3045,7 +3224,7 @@ type UploadViolation struct {
 
 func (x *UploadViolation) Reset() {
 	*x = UploadViolation{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3236,7 @@ func (x *UploadViolation) String() string {
 func (*UploadViolation) ProtoMessage() {}
 
 func (x *UploadViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3249,7 @@ func (x *UploadViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadViolation.ProtoReflect.Descriptor instead.
 func (*UploadViolation) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UploadViolation) GetField() string {
@@ -3099,7 +3278,7 @@ type AppendUploadRequest struct {
 
 func (x *AppendUploadRequest) Reset() {
 	*x = AppendUploadRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3290,7 @@ func (x *AppendUploadRequest) String() string {
 func (*AppendUploadRequest) ProtoMessage() {}
 
 func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3303,7 @@ func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadRequest.ProtoReflect.Descriptor instead.
 func (*AppendUploadRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AppendUploadRequest) GetUploadToken() string {
@@ -3152,7 +3331,7 @@ type AppendUploadResponse struct {
 
 func (x *AppendUploadResponse) Reset() {
 	*x = AppendUploadResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3343,7 @@ func (x *AppendUploadResponse) String() string {
 func (*AppendUploadResponse) ProtoMessage() {}
 
 func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3356,7 @@ func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadResponse.ProtoReflect.Descriptor instead.
 func (*AppendUploadResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AppendUploadResponse) GetUploadToken() string {
@@ -3204,7 +3383,7 @@ type GetDocumentRequest struct {
 
 func (x *GetDocumentRequest) Reset() {
 	*x = GetDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3395,7 @@ func (x *GetDocumentRequest) String() string {
 func (*GetDocumentRequest) ProtoMessage() {}
 
 func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3408,7 @@ func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetDocumentRequest) GetName() string {
@@ -3248,7 +3427,7 @@ type GetDocumentResponse struct {
 
 func (x *GetDocumentResponse) Reset() {
 	*x = GetDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3439,7 @@ func (x *GetDocumentResponse) String() string {
 func (*GetDocumentResponse) ProtoMessage() {}
 
 func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3273,7 +3452,7 @@ func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetDocumentResponse) GetDocument() *Document {
@@ -3318,6 +3497,8 @@ type ListDocumentsRequest struct {
 	Count bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	// Returns only documents that have warnings, such as about pages that were not read.
 	WithWarnings bool `protobuf:"varint,15,opt,name=with_warnings,json=withWarnings,proto3" json:"with_warnings,omitempty"`
+	// Returns only documents with this reader state.
+	ReaderState ReaderState `protobuf:"varint,170,opt,name=reader_state,json=readerState,proto3,enum=granary.v1.ReaderState" json:"reader_state,omitempty"`
 	// Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
 	Folder string `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
 	// With folder: leaves out the documents in subfolders.
@@ -3334,7 +3515,7 @@ type ListDocumentsRequest struct {
 
 func (x *ListDocumentsRequest) Reset() {
 	*x = ListDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3527,7 @@ func (x *ListDocumentsRequest) String() string {
 func (*ListDocumentsRequest) ProtoMessage() {}
 
 func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3540,7 @@ func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*ListDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListDocumentsRequest) GetParent() string {
@@ -3467,6 +3648,13 @@ func (x *ListDocumentsRequest) GetWithWarnings() bool {
 	return false
 }
 
+func (x *ListDocumentsRequest) GetReaderState() ReaderState {
+	if x != nil {
+		return x.ReaderState
+	}
+	return ReaderState_READER_STATE_UNSPECIFIED
+}
+
 func (x *ListDocumentsRequest) GetFolder() string {
 	if x != nil {
 		return x.Folder
@@ -3512,14 +3700,16 @@ type ListDocumentsResponse struct {
 	FilterWarning string `protobuf:"bytes,5,opt,name=filter_warning,json=filterWarning,proto3" json:"filter_warning,omitempty"`
 	// How the request's batch was last imported, if that is known and the caller may see all its
 	// documents.
-	Reading       *TableReading `protobuf:"bytes,6,opt,name=reading,proto3" json:"reading,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reading *TableReading `protobuf:"bytes,6,opt,name=reading,proto3" json:"reading,omitempty"`
+	// With count and READER_STATE_OUTDATED: the cost for the matching documents on all pages.
+	ReprocessingCost *ReprocessingCost `protobuf:"bytes,170,opt,name=reprocessing_cost,json=reprocessingCost,proto3" json:"reprocessing_cost,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListDocumentsResponse) Reset() {
 	*x = ListDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3721,7 @@ func (x *ListDocumentsResponse) String() string {
 func (*ListDocumentsResponse) ProtoMessage() {}
 
 func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3734,7 @@ func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*ListDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListDocumentsResponse) GetDocuments() []*Document {
@@ -3596,6 +3786,13 @@ func (x *ListDocumentsResponse) GetReading() *TableReading {
 	return nil
 }
 
+func (x *ListDocumentsResponse) GetReprocessingCost() *ReprocessingCost {
+	if x != nil {
+		return x.ReprocessingCost
+	}
+	return nil
+}
+
 type UpdateDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The document to update, identified by name. Only the fields in update_mask are applied.
@@ -3617,7 +3814,7 @@ type UpdateDocumentRequest struct {
 
 func (x *UpdateDocumentRequest) Reset() {
 	*x = UpdateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3629,7 +3826,7 @@ func (x *UpdateDocumentRequest) String() string {
 func (*UpdateDocumentRequest) ProtoMessage() {}
 
 func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3642,7 +3839,7 @@ func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateDocumentRequest) GetDocument() *Document {
@@ -3689,7 +3886,7 @@ type UpdateDocumentResponse struct {
 
 func (x *UpdateDocumentResponse) Reset() {
 	*x = UpdateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3701,7 +3898,7 @@ func (x *UpdateDocumentResponse) String() string {
 func (*UpdateDocumentResponse) ProtoMessage() {}
 
 func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3714,7 +3911,7 @@ func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateDocumentResponse) GetDocument() *Document {
@@ -3735,7 +3932,7 @@ type DeleteDocumentRequest struct {
 
 func (x *DeleteDocumentRequest) Reset() {
 	*x = DeleteDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +3944,7 @@ func (x *DeleteDocumentRequest) String() string {
 func (*DeleteDocumentRequest) ProtoMessage() {}
 
 func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +3957,7 @@ func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteDocumentRequest) GetName() string {
@@ -3791,7 +3988,7 @@ type BatchDeleteDocumentsRequest struct {
 
 func (x *BatchDeleteDocumentsRequest) Reset() {
 	*x = BatchDeleteDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3803,7 +4000,7 @@ func (x *BatchDeleteDocumentsRequest) String() string {
 func (*BatchDeleteDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3816,7 +4013,7 @@ func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchDeleteDocumentsRequest) GetParent() string {
@@ -3850,7 +4047,7 @@ type BatchDeleteDocumentsResponse struct {
 
 func (x *BatchDeleteDocumentsResponse) Reset() {
 	*x = BatchDeleteDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3862,7 +4059,7 @@ func (x *BatchDeleteDocumentsResponse) String() string {
 func (*BatchDeleteDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3875,7 +4072,7 @@ func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
@@ -3895,6 +4092,8 @@ type DocumentFilter struct {
 	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
 	// Matches only documents that have warnings.
 	WithWarnings bool `protobuf:"varint,5,opt,name=with_warnings,json=withWarnings,proto3" json:"with_warnings,omitempty"`
+	// Matches only documents with this reader state.
+	ReaderState ReaderState `protobuf:"varint,170,opt,name=reader_state,json=readerState,proto3,enum=granary.v1.ReaderState" json:"reader_state,omitempty"`
 	// A filter expression, as in ListDocumentsRequest.filter.
 	Expression string `protobuf:"bytes,120,opt,name=expression,proto3" json:"expression,omitempty"`
 	// If set, matches only documents that existed at this revision, such as the revision of a list
@@ -3908,7 +4107,7 @@ type DocumentFilter struct {
 
 func (x *DocumentFilter) Reset() {
 	*x = DocumentFilter{}
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4119,7 @@ func (x *DocumentFilter) String() string {
 func (*DocumentFilter) ProtoMessage() {}
 
 func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4132,7 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DocumentFilter) GetFolder() string {
@@ -3962,6 +4161,13 @@ func (x *DocumentFilter) GetWithWarnings() bool {
 		return x.WithWarnings
 	}
 	return false
+}
+
+func (x *DocumentFilter) GetReaderState() ReaderState {
+	if x != nil {
+		return x.ReaderState
+	}
+	return ReaderState_READER_STATE_UNSPECIFIED
 }
 
 func (x *DocumentFilter) GetExpression() string {
@@ -4010,7 +4216,7 @@ type BatchChangeDocumentsRequest struct {
 
 func (x *BatchChangeDocumentsRequest) Reset() {
 	*x = BatchChangeDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +4228,7 @@ func (x *BatchChangeDocumentsRequest) String() string {
 func (*BatchChangeDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +4241,7 @@ func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BatchChangeDocumentsRequest) GetParent() string {
@@ -4109,7 +4315,7 @@ type BatchChangeDocumentsResponse struct {
 
 func (x *BatchChangeDocumentsResponse) Reset() {
 	*x = BatchChangeDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4327,7 @@ func (x *BatchChangeDocumentsResponse) String() string {
 func (*BatchChangeDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4340,7 @@ func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
@@ -4176,7 +4382,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4394,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4407,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -4227,7 +4433,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4445,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4458,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -4275,7 +4481,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4493,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4506,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -4333,7 +4539,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4345,7 +4551,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4358,7 +4564,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -4396,7 +4602,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4614,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4627,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -4523,7 +4729,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[49]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4535,7 +4741,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[49]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4548,7 +4754,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{49}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -4646,7 +4852,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[50]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +4864,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[50]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +4877,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{50}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -4720,7 +4926,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[51]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4732,7 +4938,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[51]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4745,7 +4951,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{51}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -4802,7 +5008,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[52]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4814,7 +5020,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[52]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4827,7 +5033,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{52}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -4888,7 +5094,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[53]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +5106,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[53]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5119,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{53}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -4959,7 +5165,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[54]
+	mi := &file_granary_v1_document_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5177,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[54]
+	mi := &file_granary_v1_document_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5190,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{54}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -5039,7 +5245,15 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12\x1c\n" +
 	"\tretryable\x18\x04 \x01(\bR\tretryable\x129\n" +
 	"\n" +
-	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\x9d\x0e\n" +
+	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\x81\x02\n" +
+	"\x10ReprocessingCost\x12%\n" +
+	"\x0edocument_count\x18\x01 \x01(\x03R\rdocumentCount\x12!\n" +
+	"\fsource_bytes\x18\x02 \x01(\x03R\vsourceBytes\x12\x1d\n" +
+	"\n" +
+	"page_count\x18\x03 \x01(\x03R\tpageCount\x12$\n" +
+	"\x0eocr_page_count\x18\x04 \x01(\x03R\focrPageCount\x12,\n" +
+	"\x12ocr_document_count\x18\x05 \x01(\x03R\x10ocrDocumentCount\x120\n" +
+	"\x14embedded_chunk_count\x18\x06 \x01(\x03R\x12embeddedChunkCount\"\xc1\x0f\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -5079,7 +5293,10 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"wait_until\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\twaitUntil\x12+\n" +
 	"\x06origin\x18\x1f \x01(\tB\x13\xbaH\x10r\x0e\x18\x80 2\t^\\P{Cc}*$R\x06origin\x12k\n" +
 	"\x0etyped_metadata\x18  \x03(\v2'.granary.v1.Document.TypedMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\rtypedMetadata\x12\x1c\n" +
-	"\tunchanged\x18! \x01(\bR\tunchanged\x12\x12\n" +
+	"\tunchanged\x18! \x01(\bR\tunchanged\x12&\n" +
+	"\x0ereader_version\x18\xaa\x01 \x01(\x05R\rreaderVersion\x12;\n" +
+	"\freader_state\x18\xab\x01 \x01(\x0e2\x17.granary.v1.ReaderStateR\vreaderState\x12=\n" +
+	"\freader_error\x18\xac\x01 \x01(\v2\x19.granary.v1.DocumentErrorR\vreaderError\x12\x12\n" +
 	"\x04site\x18\" \x01(\tR\x04site\x12\x1c\n" +
 	"\tconnector\x18d \x01(\tR\tconnector\x12\x14\n" +
 	"\x05batch\x18# \x01(\tR\x05batch\x12\x12\n" +
@@ -5309,7 +5526,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xd3\x06\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x9a\a\n" +
 	"\x14ListDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -5328,11 +5545,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x04skip\x18\f \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\x04skip\x12-\n" +
 	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
 	"\x05count\x18\x0e \x01(\bR\x05count\x12#\n" +
-	"\rwith_warnings\x18\x0f \x01(\bR\fwithWarnings\x12 \n" +
+	"\rwith_warnings\x18\x0f \x01(\bR\fwithWarnings\x12E\n" +
+	"\freader_state\x18\xaa\x01 \x01(\x0e2\x17.granary.v1.ReaderStateB\b\xbaH\x05\x82\x01\x02\x10\x01R\vreaderState\x12 \n" +
 	"\x06folder\x18\x10 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12-\n" +
 	"\x12without_subfolders\x18\x11 \x01(\bR\x11withoutSubfolders\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
-	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\xbc\x03\n" +
+	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\x88\x04\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
@@ -5340,7 +5558,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\fstate_counts\x18\x04 \x03(\v22.granary.v1.ListDocumentsResponse.StateCountsEntryR\vstateCounts\x129\n" +
 	"\funknown_keys\x18< \x03(\v2\x16.granary.v1.UnknownKeyR\vunknownKeys\x12%\n" +
 	"\x0efilter_warning\x18\x05 \x01(\tR\rfilterWarning\x122\n" +
-	"\areading\x18\x06 \x01(\v2\x18.granary.v1.TableReadingR\areading\x1a>\n" +
+	"\areading\x18\x06 \x01(\v2\x18.granary.v1.TableReadingR\areading\x12J\n" +
+	"\x11reprocessing_cost\x18\xaa\x01 \x01(\v2\x1c.granary.v1.ReprocessingCostR\x10reprocessingCost\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x02\n" +
@@ -5365,12 +5584,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\xb6\x03\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\xfd\x03\n" +
 	"\x0eDocumentFilter\x12 \n" +
 	"\x06folder\x18\x10 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12D\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
 	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
-	"\rwith_warnings\x18\x05 \x01(\bR\fwithWarnings\x12(\n" +
+	"\rwith_warnings\x18\x05 \x01(\bR\fwithWarnings\x12E\n" +
+	"\freader_state\x18\xaa\x01 \x01(\x0e2\x17.granary.v1.ReaderStateB\b\xbaH\x05\x82\x01\x02\x10\x01R\vreaderState\x12(\n" +
 	"\n" +
 	"expression\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\n" +
 	"expression\x12#\n" +
@@ -5484,20 +5704,26 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x18ON_DUPLICATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ON_DUPLICATE_RETURN\x10\x01\x12\x1c\n" +
 	"\x18ON_DUPLICATE_NEW_VERSION\x10\x02\x12\x15\n" +
-	"\x11ON_DUPLICATE_FAIL\x10\x03*\xa0\x01\n" +
+	"\x11ON_DUPLICATE_FAIL\x10\x03*\x7f\n" +
+	"\vReaderState\x12\x1c\n" +
+	"\x18READER_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15READER_STATE_OUTDATED\x10\x01\x12\x1d\n" +
+	"\x19READER_STATE_REPROCESSING\x10\x02\x12\x18\n" +
+	"\x14READER_STATE_CHANGED\x10\x03*\xa0\x01\n" +
 	"\rRecordOutcome\x12\x1e\n" +
 	"\x1aRECORD_OUTCOME_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16RECORD_OUTCOME_CREATED\x10\x01\x12\x1a\n" +
 	"\x16RECORD_OUTCOME_UPDATED\x10\x02\x12\x1c\n" +
 	"\x18RECORD_OUTCOME_UNCHANGED\x10\x03\x12\x19\n" +
-	"\x15RECORD_OUTCOME_FAILED\x10\x04*\xc6\x01\n" +
+	"\x15RECORD_OUTCOME_FAILED\x10\x04*\xee\x01\n" +
 	"\x0eDocumentAction\x12\x1f\n" +
 	"\x1bDOCUMENT_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15DOCUMENT_ACTION_RETRY\x10\x01\x12\x1d\n" +
 	"\x19DOCUMENT_ACTION_REPROCESS\x10\x02\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_CANCEL\x10\x03\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_DELETE\x10\x04\x12!\n" +
-	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x05*Z\n" +
+	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x05\x12&\n" +
+	"\"DOCUMENT_ACTION_REPROCESS_OUTDATED\x10\x06*Z\n" +
 	"\n" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
@@ -5543,249 +5769,256 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 	return file_granary_v1_document_proto_rawDescData
 }
 
-var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                    // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                      // 1: granary.v1.OnDuplicate
-	(RecordOutcome)(0),                    // 2: granary.v1.RecordOutcome
-	(DocumentAction)(0),                   // 3: granary.v1.DocumentAction
-	(TextFormat)(0),                       // 4: granary.v1.TextFormat
-	(*MetadataValue)(nil),                 // 5: granary.v1.MetadataValue
-	(*MetadataList)(nil),                  // 6: granary.v1.MetadataList
-	(*DocumentError)(nil),                 // 7: granary.v1.DocumentError
-	(*Document)(nil),                      // 8: granary.v1.Document
-	(*DocumentSpec)(nil),                  // 9: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),         // 10: granary.v1.CreateDocumentRequest
-	(*ChunkList)(nil),                     // 11: granary.v1.ChunkList
-	(*SourceChunk)(nil),                   // 12: granary.v1.SourceChunk
-	(*CreateDocumentResponse)(nil),        // 13: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),   // 14: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                  // 15: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil),  // 16: granary.v1.BatchCreateDocumentsResponse
-	(*Record)(nil),                        // 17: granary.v1.Record
-	(*FieldRoles)(nil),                    // 18: granary.v1.FieldRoles
-	(*RecordResult)(nil),                  // 19: granary.v1.RecordResult
-	(*BatchUpsertDocumentsRequest)(nil),   // 20: granary.v1.BatchUpsertDocumentsRequest
-	(*BatchUpsertDocumentsResponse)(nil),  // 21: granary.v1.BatchUpsertDocumentsResponse
-	(*MetadataUpdate)(nil),                // 22: granary.v1.MetadataUpdate
-	(*BatchUpdateDocumentsRequest)(nil),   // 23: granary.v1.BatchUpdateDocumentsRequest
-	(*BatchUpdateDocumentsResponse)(nil),  // 24: granary.v1.BatchUpdateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),   // 25: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil),  // 26: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),         // 27: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),        // 28: granary.v1.UploadDocumentResponse
-	(*BatchUploadDocumentsRequest)(nil),   // 29: granary.v1.BatchUploadDocumentsRequest
-	(*DocumentUpload)(nil),                // 30: granary.v1.DocumentUpload
-	(*BatchUploadDocumentsResponse)(nil),  // 31: granary.v1.BatchUploadDocumentsResponse
-	(*UploadResult)(nil),                  // 32: granary.v1.UploadResult
-	(*UploadError)(nil),                   // 33: granary.v1.UploadError
-	(*UploadViolation)(nil),               // 34: granary.v1.UploadViolation
-	(*AppendUploadRequest)(nil),           // 35: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),          // 36: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),            // 37: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),           // 38: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),          // 39: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),         // 40: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),         // 41: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),        // 42: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),         // 43: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),   // 44: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil),  // 45: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),                // 46: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),   // 47: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil),  // 48: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),         // 49: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),        // 50: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),      // 51: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),     // 52: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                         // 53: granary.v1.Chunk
-	(*ListChunksRequest)(nil),             // 54: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),            // 55: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),        // 56: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),       // 57: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),       // 58: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),      // 59: granary.v1.DownloadDocumentResponse
-	nil,                                   // 60: granary.v1.Document.MetadataEntry
-	nil,                                   // 61: granary.v1.Document.TypedMetadataEntry
-	nil,                                   // 62: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                   // 63: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                   // 64: granary.v1.FileDocument.MetadataEntry
-	nil,                                   // 65: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                   // 66: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                   // 67: granary.v1.Record.MetadataEntry
-	nil,                                   // 68: granary.v1.Record.TypedMetadataEntry
-	nil,                                   // 69: granary.v1.MetadataUpdate.SetMetadataEntry
-	nil,                                   // 70: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                   // 71: granary.v1.UploadError.MetadataEntry
-	nil,                                   // 72: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                   // 73: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),         // 74: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),                // 75: granary.v1.ChunkingConfig
-	(*structpb.Struct)(nil),               // 76: google.protobuf.Struct
-	(*AccessRule)(nil),                    // 77: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),           // 78: google.protobuf.Duration
-	(*TableReading)(nil),                  // 79: granary.v1.TableReading
-	(ListOrder)(0),                        // 80: granary.v1.ListOrder
-	(*UnknownKey)(nil),                    // 81: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),         // 82: google.protobuf.FieldMask
-	(*AccessRuleEdit)(nil),                // 83: granary.v1.AccessRuleEdit
-	(*Link)(nil),                          // 84: granary.v1.Link
-	(*Figure)(nil),                        // 85: granary.v1.Figure
-	(*TimeRange)(nil),                     // 86: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),          // 87: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),          // 88: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),               // 89: granary.v1.GetImageRequest
-	(*DeclareTableRequest)(nil),           // 90: granary.v1.DeclareTableRequest
-	(*ListTableDeclarationsRequest)(nil),  // 91: granary.v1.ListTableDeclarationsRequest
-	(*ImportRecordsResponse)(nil),         // 92: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                 // 93: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),         // 94: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),              // 95: granary.v1.GetImageResponse
-	(*DeclareTableResponse)(nil),          // 96: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsResponse)(nil), // 97: granary.v1.ListTableDeclarationsResponse
+	(ReaderState)(0),                      // 2: granary.v1.ReaderState
+	(RecordOutcome)(0),                    // 3: granary.v1.RecordOutcome
+	(DocumentAction)(0),                   // 4: granary.v1.DocumentAction
+	(TextFormat)(0),                       // 5: granary.v1.TextFormat
+	(*MetadataValue)(nil),                 // 6: granary.v1.MetadataValue
+	(*MetadataList)(nil),                  // 7: granary.v1.MetadataList
+	(*DocumentError)(nil),                 // 8: granary.v1.DocumentError
+	(*ReprocessingCost)(nil),              // 9: granary.v1.ReprocessingCost
+	(*Document)(nil),                      // 10: granary.v1.Document
+	(*DocumentSpec)(nil),                  // 11: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),         // 12: granary.v1.CreateDocumentRequest
+	(*ChunkList)(nil),                     // 13: granary.v1.ChunkList
+	(*SourceChunk)(nil),                   // 14: granary.v1.SourceChunk
+	(*CreateDocumentResponse)(nil),        // 15: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),   // 16: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                  // 17: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil),  // 18: granary.v1.BatchCreateDocumentsResponse
+	(*Record)(nil),                        // 19: granary.v1.Record
+	(*FieldRoles)(nil),                    // 20: granary.v1.FieldRoles
+	(*RecordResult)(nil),                  // 21: granary.v1.RecordResult
+	(*BatchUpsertDocumentsRequest)(nil),   // 22: granary.v1.BatchUpsertDocumentsRequest
+	(*BatchUpsertDocumentsResponse)(nil),  // 23: granary.v1.BatchUpsertDocumentsResponse
+	(*MetadataUpdate)(nil),                // 24: granary.v1.MetadataUpdate
+	(*BatchUpdateDocumentsRequest)(nil),   // 25: granary.v1.BatchUpdateDocumentsRequest
+	(*BatchUpdateDocumentsResponse)(nil),  // 26: granary.v1.BatchUpdateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),   // 27: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil),  // 28: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),         // 29: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),        // 30: granary.v1.UploadDocumentResponse
+	(*BatchUploadDocumentsRequest)(nil),   // 31: granary.v1.BatchUploadDocumentsRequest
+	(*DocumentUpload)(nil),                // 32: granary.v1.DocumentUpload
+	(*BatchUploadDocumentsResponse)(nil),  // 33: granary.v1.BatchUploadDocumentsResponse
+	(*UploadResult)(nil),                  // 34: granary.v1.UploadResult
+	(*UploadError)(nil),                   // 35: granary.v1.UploadError
+	(*UploadViolation)(nil),               // 36: granary.v1.UploadViolation
+	(*AppendUploadRequest)(nil),           // 37: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),          // 38: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),            // 39: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),           // 40: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),          // 41: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),         // 42: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),         // 43: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),        // 44: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),         // 45: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),   // 46: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil),  // 47: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),                // 48: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),   // 49: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil),  // 50: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),         // 51: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),        // 52: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),      // 53: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),     // 54: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                         // 55: granary.v1.Chunk
+	(*ListChunksRequest)(nil),             // 56: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),            // 57: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),        // 58: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),       // 59: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),       // 60: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),      // 61: granary.v1.DownloadDocumentResponse
+	nil,                                   // 62: granary.v1.Document.MetadataEntry
+	nil,                                   // 63: granary.v1.Document.TypedMetadataEntry
+	nil,                                   // 64: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                   // 65: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                   // 66: granary.v1.FileDocument.MetadataEntry
+	nil,                                   // 67: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                   // 68: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                   // 69: granary.v1.Record.MetadataEntry
+	nil,                                   // 70: granary.v1.Record.TypedMetadataEntry
+	nil,                                   // 71: granary.v1.MetadataUpdate.SetMetadataEntry
+	nil,                                   // 72: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                   // 73: granary.v1.UploadError.MetadataEntry
+	nil,                                   // 74: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                   // 75: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),         // 76: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),                // 77: granary.v1.ChunkingConfig
+	(*structpb.Struct)(nil),               // 78: google.protobuf.Struct
+	(*AccessRule)(nil),                    // 79: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),           // 80: google.protobuf.Duration
+	(*TableReading)(nil),                  // 81: granary.v1.TableReading
+	(ListOrder)(0),                        // 82: granary.v1.ListOrder
+	(*UnknownKey)(nil),                    // 83: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),         // 84: google.protobuf.FieldMask
+	(*AccessRuleEdit)(nil),                // 85: granary.v1.AccessRuleEdit
+	(*Link)(nil),                          // 86: granary.v1.Link
+	(*Figure)(nil),                        // 87: granary.v1.Figure
+	(*TimeRange)(nil),                     // 88: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 89: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 90: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 91: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 92: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 93: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 94: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 95: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 96: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 97: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 98: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 99: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	6,   // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
-	5,   // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
-	74,  // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	76,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	7,   // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
+	6,   // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
+	76,  // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,   // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	7,   // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	60,  // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	74,  // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	74,  // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	74,  // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	74,  // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	61,  // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	75,  // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	76,  // 13: granary.v1.Document.record:type_name -> google.protobuf.Struct
-	77,  // 14: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	74,  // 15: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	62,  // 16: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
-	1,   // 17: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	75,  // 18: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	74,  // 19: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	78,  // 20: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	63,  // 21: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	77,  // 22: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	74,  // 23: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	9,   // 24: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 25: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
-	12,  // 26: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
-	8,   // 27: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	15,  // 28: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	64,  // 29: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	65,  // 30: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	75,  // 31: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	66,  // 32: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	76,  // 33: granary.v1.Record.fields:type_name -> google.protobuf.Struct
-	18,  // 34: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
-	67,  // 35: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
-	68,  // 36: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
-	74,  // 37: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
-	77,  // 38: granary.v1.Record.access:type_name -> granary.v1.AccessRule
-	11,  // 39: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
-	2,   // 40: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
-	17,  // 41: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
-	79,  // 42: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
-	19,  // 43: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	69,  // 44: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
-	22,  // 45: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
-	19,  // 46: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	70,  // 47: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	9,   // 48: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	8,   // 49: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	30,  // 50: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
-	9,   // 51: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
-	32,  // 52: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
-	8,   // 53: granary.v1.UploadResult.document:type_name -> granary.v1.Document
-	33,  // 54: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
-	71,  // 55: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
-	34,  // 56: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
-	8,   // 57: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 58: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	80,  // 59: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	8,   // 60: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	72,  // 61: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	81,  // 62: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	79,  // 63: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
-	8,   // 64: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	82,  // 65: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	83,  // 66: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
-	8,   // 67: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 68: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	46,  // 69: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	3,   // 70: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	73,  // 71: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	8,   // 72: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	75,  // 73: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	8,   // 74: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	84,  // 75: granary.v1.Chunk.links:type_name -> granary.v1.Link
-	85,  // 76: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	86,  // 77: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	53,  // 78: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,   // 79: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,   // 80: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,   // 81: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 82: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 83: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 84: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 85: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 86: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10,  // 87: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14,  // 88: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20,  // 89: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23,  // 90: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27,  // 91: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	87,  // 92: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	29,  // 93: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	35,  // 94: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	37,  // 95: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	39,  // 96: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	41,  // 97: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	43,  // 98: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	44,  // 99: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	47,  // 100: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	49,  // 101: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25,  // 102: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	51,  // 103: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	54,  // 104: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	56,  // 105: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	88,  // 106: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	89,  // 107: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	58,  // 108: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	90,  // 109: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
-	91,  // 110: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
-	13,  // 111: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16,  // 112: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 113: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24,  // 114: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28,  // 115: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	92,  // 116: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	31,  // 117: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	36,  // 118: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	38,  // 119: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	40,  // 120: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	42,  // 121: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	93,  // 122: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	45,  // 123: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	48,  // 124: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	50,  // 125: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26,  // 126: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	52,  // 127: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	55,  // 128: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	57,  // 129: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	94,  // 130: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	95,  // 131: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	59,  // 132: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	96,  // 133: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
-	97,  // 134: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
-	111, // [111:135] is the sub-list for method output_type
-	87,  // [87:111] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	8,   // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	62,  // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	76,  // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	76,  // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	76,  // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	76,  // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	63,  // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	2,   // 12: granary.v1.Document.reader_state:type_name -> granary.v1.ReaderState
+	8,   // 13: granary.v1.Document.reader_error:type_name -> granary.v1.DocumentError
+	77,  // 14: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	78,  // 15: granary.v1.Document.record:type_name -> google.protobuf.Struct
+	79,  // 16: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	76,  // 17: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	64,  // 18: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	1,   // 19: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
+	77,  // 20: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	76,  // 21: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	80,  // 22: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	65,  // 23: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	79,  // 24: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	76,  // 25: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	11,  // 26: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	13,  // 27: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
+	14,  // 28: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
+	10,  // 29: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	17,  // 30: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	66,  // 31: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	67,  // 32: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	77,  // 33: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	68,  // 34: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	78,  // 35: granary.v1.Record.fields:type_name -> google.protobuf.Struct
+	20,  // 36: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
+	69,  // 37: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
+	70,  // 38: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
+	76,  // 39: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
+	79,  // 40: granary.v1.Record.access:type_name -> granary.v1.AccessRule
+	13,  // 41: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
+	3,   // 42: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
+	19,  // 43: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
+	81,  // 44: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
+	21,  // 45: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	71,  // 46: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	24,  // 47: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
+	21,  // 48: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	72,  // 49: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	11,  // 50: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 51: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	32,  // 52: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
+	11,  // 53: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
+	34,  // 54: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
+	10,  // 55: granary.v1.UploadResult.document:type_name -> granary.v1.Document
+	35,  // 56: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
+	73,  // 57: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
+	36,  // 58: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
+	10,  // 59: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 60: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	82,  // 61: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	2,   // 62: granary.v1.ListDocumentsRequest.reader_state:type_name -> granary.v1.ReaderState
+	10,  // 63: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	74,  // 64: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	83,  // 65: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	81,  // 66: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
+	9,   // 67: granary.v1.ListDocumentsResponse.reprocessing_cost:type_name -> granary.v1.ReprocessingCost
+	10,  // 68: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	84,  // 69: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	85,  // 70: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	10,  // 71: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 72: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	2,   // 73: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
+	48,  // 74: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	4,   // 75: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	75,  // 76: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	10,  // 77: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	77,  // 78: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	10,  // 79: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	86,  // 80: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	87,  // 81: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	88,  // 82: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	55,  // 83: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	5,   // 84: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	5,   // 85: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	6,   // 86: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 87: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 88: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 89: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 90: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 91: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	12,  // 92: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	16,  // 93: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	22,  // 94: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	25,  // 95: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	29,  // 96: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	89,  // 97: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	31,  // 98: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	37,  // 99: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	39,  // 100: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	41,  // 101: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	43,  // 102: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	45,  // 103: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	46,  // 104: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	49,  // 105: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	51,  // 106: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	27,  // 107: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	53,  // 108: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	56,  // 109: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	58,  // 110: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	90,  // 111: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	91,  // 112: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	60,  // 113: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	92,  // 114: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	93,  // 115: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	15,  // 116: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	18,  // 117: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	23,  // 118: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	26,  // 119: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	30,  // 120: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	94,  // 121: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	33,  // 122: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	38,  // 123: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	40,  // 124: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	42,  // 125: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	44,  // 126: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	95,  // 127: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	47,  // 128: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	50,  // 129: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	52,  // 130: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	28,  // 131: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	54,  // 132: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	57,  // 133: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	59,  // 134: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	96,  // 135: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	97,  // 136: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	61,  // 137: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	98,  // 138: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	99,  // 139: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	116, // [116:140] is the sub-list for method output_type
+	92,  // [92:116] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -5808,11 +6041,11 @@ func file_granary_v1_document_proto_init() {
 		(*MetadataValue_Time)(nil),
 		(*MetadataValue_List)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[4].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[5].OneofWrappers = []any{
 		(*DocumentSpec_ExpireTime)(nil),
 		(*DocumentSpec_Ttl)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[5].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[6].OneofWrappers = []any{
 		(*CreateDocumentRequest_Text)(nil),
 		(*CreateDocumentRequest_Data)(nil),
 		(*CreateDocumentRequest_Url)(nil),
@@ -5820,11 +6053,11 @@ func file_granary_v1_document_proto_init() {
 		(*CreateDocumentRequest_File)(nil),
 		(*CreateDocumentRequest_Chunks)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[22].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[23].OneofWrappers = []any{
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[49].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[50].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -5834,8 +6067,8 @@ func file_granary_v1_document_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   69,
+			NumEnums:      6,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -633,7 +633,9 @@ type KnowledgeBase struct {
 	ReplicaCount int32 `protobuf:"varint,30,opt,name=replica_count,json=replicaCount,proto3" json:"replica_count,omitempty"`
 	// The replicas that run now. There are none while the index is unloaded, and fewer than replica_count if
 	// the cluster is too small. Empty for callers who may not see all documents. Output only.
-	Replicas      []*Replica `protobuf:"bytes,31,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Replicas []*Replica `protobuf:"bytes,31,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// Unset if all its counts are 0, and until an upgrade from 0.7.0 is finished. Output only.
+	Readers       *ReaderStatus `protobuf:"bytes,170,opt,name=readers,proto3" json:"readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -878,6 +880,74 @@ func (x *KnowledgeBase) GetReplicas() []*Replica {
 	return nil
 }
 
+func (x *KnowledgeBase) GetReaders() *ReaderStatus {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
+}
+
+// The number of documents that the caller sees, by Document.reader_state.
+type ReaderStatus struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	OutdatedCount     int64                  `protobuf:"varint,1,opt,name=outdated_count,json=outdatedCount,proto3" json:"outdated_count,omitempty"`
+	ReprocessingCount int64                  `protobuf:"varint,2,opt,name=reprocessing_count,json=reprocessingCount,proto3" json:"reprocessing_count,omitempty"`
+	ChangedCount      int64                  `protobuf:"varint,3,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ReaderStatus) Reset() {
+	*x = ReaderStatus{}
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReaderStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReaderStatus) ProtoMessage() {}
+
+func (x *ReaderStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReaderStatus.ProtoReflect.Descriptor instead.
+func (*ReaderStatus) Descriptor() ([]byte, []int) {
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReaderStatus) GetOutdatedCount() int64 {
+	if x != nil {
+		return x.OutdatedCount
+	}
+	return 0
+}
+
+func (x *ReaderStatus) GetReprocessingCount() int64 {
+	if x != nil {
+		return x.ReprocessingCount
+	}
+	return 0
+}
+
+func (x *ReaderStatus) GetChangedCount() int64 {
+	if x != nil {
+		return x.ChangedCount
+	}
+	return 0
+}
+
 // How far the index of records follows their fields and FieldsConfig.
 type RecordStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -899,7 +969,7 @@ type RecordStatus struct {
 
 func (x *RecordStatus) Reset() {
 	*x = RecordStatus{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[5]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +981,7 @@ func (x *RecordStatus) String() string {
 func (*RecordStatus) ProtoMessage() {}
 
 func (x *RecordStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[5]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +994,7 @@ func (x *RecordStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStatus.ProtoReflect.Descriptor instead.
 func (*RecordStatus) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RecordStatus) GetCount() int64 {
@@ -990,7 +1060,7 @@ type CreateKnowledgeBaseRequest struct {
 
 func (x *CreateKnowledgeBaseRequest) Reset() {
 	*x = CreateKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[6]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1072,7 @@ func (x *CreateKnowledgeBaseRequest) String() string {
 func (*CreateKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *CreateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[6]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1085,7 @@ func (x *CreateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*CreateKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CreateKnowledgeBaseRequest) GetKnowledgeBaseId() string {
@@ -1111,7 +1181,7 @@ type CreateKnowledgeBaseResponse struct {
 
 func (x *CreateKnowledgeBaseResponse) Reset() {
 	*x = CreateKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[7]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1193,7 @@ func (x *CreateKnowledgeBaseResponse) String() string {
 func (*CreateKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *CreateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[7]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1206,7 @@ func (x *CreateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*CreateKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1156,7 +1226,7 @@ type GetKnowledgeBaseRequest struct {
 
 func (x *GetKnowledgeBaseRequest) Reset() {
 	*x = GetKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[8]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1238,7 @@ func (x *GetKnowledgeBaseRequest) String() string {
 func (*GetKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *GetKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[8]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1251,7 @@ func (x *GetKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*GetKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetKnowledgeBaseRequest) GetName() string {
@@ -1200,7 +1270,7 @@ type GetKnowledgeBaseResponse struct {
 
 func (x *GetKnowledgeBaseResponse) Reset() {
 	*x = GetKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[9]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1282,7 @@ func (x *GetKnowledgeBaseResponse) String() string {
 func (*GetKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *GetKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[9]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1295,7 @@ func (x *GetKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*GetKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1257,7 +1327,7 @@ type ListKnowledgeBasesRequest struct {
 
 func (x *ListKnowledgeBasesRequest) Reset() {
 	*x = ListKnowledgeBasesRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1339,7 @@ func (x *ListKnowledgeBasesRequest) String() string {
 func (*ListKnowledgeBasesRequest) ProtoMessage() {}
 
 func (x *ListKnowledgeBasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1352,7 @@ func (x *ListKnowledgeBasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKnowledgeBasesRequest.ProtoReflect.Descriptor instead.
 func (*ListKnowledgeBasesRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListKnowledgeBasesRequest) GetPageSize() int32 {
@@ -1340,7 +1410,7 @@ type ListKnowledgeBasesResponse struct {
 
 func (x *ListKnowledgeBasesResponse) Reset() {
 	*x = ListKnowledgeBasesResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1422,7 @@ func (x *ListKnowledgeBasesResponse) String() string {
 func (*ListKnowledgeBasesResponse) ProtoMessage() {}
 
 func (x *ListKnowledgeBasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1435,7 @@ func (x *ListKnowledgeBasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKnowledgeBasesResponse.ProtoReflect.Descriptor instead.
 func (*ListKnowledgeBasesResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListKnowledgeBasesResponse) GetKnowledgeBases() []*KnowledgeBase {
@@ -1392,7 +1462,7 @@ type GetAssistantRequest struct {
 
 func (x *GetAssistantRequest) Reset() {
 	*x = GetAssistantRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1474,7 @@ func (x *GetAssistantRequest) String() string {
 func (*GetAssistantRequest) ProtoMessage() {}
 
 func (x *GetAssistantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1487,7 @@ func (x *GetAssistantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAssistantRequest.ProtoReflect.Descriptor instead.
 func (*GetAssistantRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetAssistantRequest) GetKnowledgeBase() string {
@@ -1441,7 +1511,7 @@ type GetAssistantResponse struct {
 
 func (x *GetAssistantResponse) Reset() {
 	*x = GetAssistantResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1523,7 @@ func (x *GetAssistantResponse) String() string {
 func (*GetAssistantResponse) ProtoMessage() {}
 
 func (x *GetAssistantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1536,7 @@ func (x *GetAssistantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAssistantResponse.ProtoReflect.Descriptor instead.
 func (*GetAssistantResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetAssistantResponse) GetDisplayName() string {
@@ -1516,7 +1586,7 @@ type UpdateKnowledgeBaseRequest struct {
 
 func (x *UpdateKnowledgeBaseRequest) Reset() {
 	*x = UpdateKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1598,7 @@ func (x *UpdateKnowledgeBaseRequest) String() string {
 func (*UpdateKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *UpdateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1611,7 @@ func (x *UpdateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*UpdateKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateKnowledgeBaseRequest) GetKnowledgeBase() *KnowledgeBase {
@@ -1583,7 +1653,7 @@ type UpdateKnowledgeBaseResponse struct {
 
 func (x *UpdateKnowledgeBaseResponse) Reset() {
 	*x = UpdateKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1665,7 @@ func (x *UpdateKnowledgeBaseResponse) String() string {
 func (*UpdateKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *UpdateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1678,7 @@ func (x *UpdateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*UpdateKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1638,7 +1708,7 @@ type DeleteKnowledgeBaseRequest struct {
 
 func (x *DeleteKnowledgeBaseRequest) Reset() {
 	*x = DeleteKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1720,7 @@ func (x *DeleteKnowledgeBaseRequest) String() string {
 func (*DeleteKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *DeleteKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1733,7 @@ func (x *DeleteKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteKnowledgeBaseRequest) GetName() string {
@@ -1708,7 +1778,7 @@ type RebuildKnowledgeBaseRequest struct {
 
 func (x *RebuildKnowledgeBaseRequest) Reset() {
 	*x = RebuildKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1790,7 @@ func (x *RebuildKnowledgeBaseRequest) String() string {
 func (*RebuildKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *RebuildKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1803,7 @@ func (x *RebuildKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*RebuildKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RebuildKnowledgeBaseRequest) GetName() string {
@@ -1787,7 +1857,7 @@ type RebuildKnowledgeBaseResponse struct {
 
 func (x *RebuildKnowledgeBaseResponse) Reset() {
 	*x = RebuildKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1869,7 @@ func (x *RebuildKnowledgeBaseResponse) String() string {
 func (*RebuildKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *RebuildKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1812,7 +1882,7 @@ func (x *RebuildKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*RebuildKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RebuildKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1834,7 +1904,7 @@ type ControlRebuildRequest struct {
 
 func (x *ControlRebuildRequest) Reset() {
 	*x = ControlRebuildRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1916,7 @@ func (x *ControlRebuildRequest) String() string {
 func (*ControlRebuildRequest) ProtoMessage() {}
 
 func (x *ControlRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1929,7 @@ func (x *ControlRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlRebuildRequest.ProtoReflect.Descriptor instead.
 func (*ControlRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ControlRebuildRequest) GetName() string {
@@ -1892,7 +1962,7 @@ type ControlRebuildResponse struct {
 
 func (x *ControlRebuildResponse) Reset() {
 	*x = ControlRebuildResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +1974,7 @@ func (x *ControlRebuildResponse) String() string {
 func (*ControlRebuildResponse) ProtoMessage() {}
 
 func (x *ControlRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +1987,7 @@ func (x *ControlRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlRebuildResponse.ProtoReflect.Descriptor instead.
 func (*ControlRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ControlRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1938,7 +2008,7 @@ type PromoteRebuildRequest struct {
 
 func (x *PromoteRebuildRequest) Reset() {
 	*x = PromoteRebuildRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2020,7 @@ func (x *PromoteRebuildRequest) String() string {
 func (*PromoteRebuildRequest) ProtoMessage() {}
 
 func (x *PromoteRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2033,7 @@ func (x *PromoteRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRebuildRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PromoteRebuildRequest) GetName() string {
@@ -1989,7 +2059,7 @@ type PromoteRebuildResponse struct {
 
 func (x *PromoteRebuildResponse) Reset() {
 	*x = PromoteRebuildResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2071,7 @@ func (x *PromoteRebuildResponse) String() string {
 func (*PromoteRebuildResponse) ProtoMessage() {}
 
 func (x *PromoteRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2084,7 @@ func (x *PromoteRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRebuildResponse.ProtoReflect.Descriptor instead.
 func (*PromoteRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PromoteRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -2035,7 +2105,7 @@ type RollBackKnowledgeBaseRequest struct {
 
 func (x *RollBackKnowledgeBaseRequest) Reset() {
 	*x = RollBackKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[23]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2117,7 @@ func (x *RollBackKnowledgeBaseRequest) String() string {
 func (*RollBackKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *RollBackKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[23]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2130,7 @@ func (x *RollBackKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*RollBackKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RollBackKnowledgeBaseRequest) GetName() string {
@@ -2086,7 +2156,7 @@ type RollBackKnowledgeBaseResponse struct {
 
 func (x *RollBackKnowledgeBaseResponse) Reset() {
 	*x = RollBackKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[24]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2168,7 @@ func (x *RollBackKnowledgeBaseResponse) String() string {
 func (*RollBackKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *RollBackKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[24]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2181,7 @@ func (x *RollBackKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*RollBackKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RollBackKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -2166,7 +2236,7 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xc8\r\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xfd\r\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
@@ -2205,13 +2275,18 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"throughput\x12$\n" +
 	"\rreindex_model\x18\xbf\x06 \x01(\tR\freindexModel\x12,\n" +
 	"\rreplica_count\x18\x1e \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\freplicaCount\x12/\n" +
-	"\breplicas\x18\x1f \x03(\v2\x13.granary.v1.ReplicaR\breplicas\x1aA\n" +
+	"\breplicas\x18\x1f \x03(\v2\x13.granary.v1.ReplicaR\breplicas\x123\n" +
+	"\areaders\x18\xaa\x01 \x01(\v2\x18.granary.v1.ReaderStatusR\areaders\x1aA\n" +
 	"\x13DocumentCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbe\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
+	"\fReaderStatus\x12%\n" +
+	"\x0eoutdated_count\x18\x01 \x01(\x03R\routdatedCount\x12-\n" +
+	"\x12reprocessing_count\x18\x02 \x01(\x03R\x11reprocessingCount\x12#\n" +
+	"\rchanged_count\x18\x03 \x01(\x03R\fchangedCount\"\xbe\x01\n" +
 	"\fRecordStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12%\n" +
 	"\x0eoutdated_count\x18\x02 \x01(\x03R\routdatedCount\x12%\n" +
@@ -2351,7 +2426,7 @@ func file_granary_v1_knowledge_base_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_knowledge_base_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_granary_v1_knowledge_base_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_granary_v1_knowledge_base_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(GenerationState)(0),                  // 0: granary.v1.GenerationState
 	(RetentionBasis)(0),                   // 1: granary.v1.RetentionBasis
@@ -2361,123 +2436,125 @@ var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(*KeptChunks)(nil),                    // 5: granary.v1.KeptChunks
 	(*Retention)(nil),                     // 6: granary.v1.Retention
 	(*KnowledgeBase)(nil),                 // 7: granary.v1.KnowledgeBase
-	(*RecordStatus)(nil),                  // 8: granary.v1.RecordStatus
-	(*CreateKnowledgeBaseRequest)(nil),    // 9: granary.v1.CreateKnowledgeBaseRequest
-	(*CreateKnowledgeBaseResponse)(nil),   // 10: granary.v1.CreateKnowledgeBaseResponse
-	(*GetKnowledgeBaseRequest)(nil),       // 11: granary.v1.GetKnowledgeBaseRequest
-	(*GetKnowledgeBaseResponse)(nil),      // 12: granary.v1.GetKnowledgeBaseResponse
-	(*ListKnowledgeBasesRequest)(nil),     // 13: granary.v1.ListKnowledgeBasesRequest
-	(*ListKnowledgeBasesResponse)(nil),    // 14: granary.v1.ListKnowledgeBasesResponse
-	(*GetAssistantRequest)(nil),           // 15: granary.v1.GetAssistantRequest
-	(*GetAssistantResponse)(nil),          // 16: granary.v1.GetAssistantResponse
-	(*UpdateKnowledgeBaseRequest)(nil),    // 17: granary.v1.UpdateKnowledgeBaseRequest
-	(*UpdateKnowledgeBaseResponse)(nil),   // 18: granary.v1.UpdateKnowledgeBaseResponse
-	(*DeleteKnowledgeBaseRequest)(nil),    // 19: granary.v1.DeleteKnowledgeBaseRequest
-	(*RebuildKnowledgeBaseRequest)(nil),   // 20: granary.v1.RebuildKnowledgeBaseRequest
-	(*RebuildKnowledgeBaseResponse)(nil),  // 21: granary.v1.RebuildKnowledgeBaseResponse
-	(*ControlRebuildRequest)(nil),         // 22: granary.v1.ControlRebuildRequest
-	(*ControlRebuildResponse)(nil),        // 23: granary.v1.ControlRebuildResponse
-	(*PromoteRebuildRequest)(nil),         // 24: granary.v1.PromoteRebuildRequest
-	(*PromoteRebuildResponse)(nil),        // 25: granary.v1.PromoteRebuildResponse
-	(*RollBackKnowledgeBaseRequest)(nil),  // 26: granary.v1.RollBackKnowledgeBaseRequest
-	(*RollBackKnowledgeBaseResponse)(nil), // 27: granary.v1.RollBackKnowledgeBaseResponse
-	nil,                                   // 28: granary.v1.KnowledgeBase.DocumentCountsEntry
-	nil,                                   // 29: granary.v1.KnowledgeBase.LabelsEntry
-	nil,                                   // 30: granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	(*ChunkingConfig)(nil),                // 31: granary.v1.ChunkingConfig
-	(*timestamppb.Timestamp)(nil),         // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
-	(*Config)(nil),                        // 34: granary.v1.Config
-	(*EffectiveConfig)(nil),               // 35: granary.v1.EffectiveConfig
-	(*History)(nil),                       // 36: granary.v1.History
-	(*Replica)(nil),                       // 37: granary.v1.Replica
-	(ListOrder)(0),                        // 38: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),         // 39: google.protobuf.FieldMask
-	(*CheckKnowledgeBaseRequest)(nil),     // 40: granary.v1.CheckKnowledgeBaseRequest
-	(*ListRevisionsRequest)(nil),          // 41: granary.v1.ListRevisionsRequest
-	(*RestoreKnowledgeBaseRequest)(nil),   // 42: granary.v1.RestoreKnowledgeBaseRequest
-	(*CheckKnowledgeBaseResponse)(nil),    // 43: granary.v1.CheckKnowledgeBaseResponse
-	(*emptypb.Empty)(nil),                 // 44: google.protobuf.Empty
-	(*ListRevisionsResponse)(nil),         // 45: granary.v1.ListRevisionsResponse
-	(*RestoreKnowledgeBaseResponse)(nil),  // 46: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReaderStatus)(nil),                  // 8: granary.v1.ReaderStatus
+	(*RecordStatus)(nil),                  // 9: granary.v1.RecordStatus
+	(*CreateKnowledgeBaseRequest)(nil),    // 10: granary.v1.CreateKnowledgeBaseRequest
+	(*CreateKnowledgeBaseResponse)(nil),   // 11: granary.v1.CreateKnowledgeBaseResponse
+	(*GetKnowledgeBaseRequest)(nil),       // 12: granary.v1.GetKnowledgeBaseRequest
+	(*GetKnowledgeBaseResponse)(nil),      // 13: granary.v1.GetKnowledgeBaseResponse
+	(*ListKnowledgeBasesRequest)(nil),     // 14: granary.v1.ListKnowledgeBasesRequest
+	(*ListKnowledgeBasesResponse)(nil),    // 15: granary.v1.ListKnowledgeBasesResponse
+	(*GetAssistantRequest)(nil),           // 16: granary.v1.GetAssistantRequest
+	(*GetAssistantResponse)(nil),          // 17: granary.v1.GetAssistantResponse
+	(*UpdateKnowledgeBaseRequest)(nil),    // 18: granary.v1.UpdateKnowledgeBaseRequest
+	(*UpdateKnowledgeBaseResponse)(nil),   // 19: granary.v1.UpdateKnowledgeBaseResponse
+	(*DeleteKnowledgeBaseRequest)(nil),    // 20: granary.v1.DeleteKnowledgeBaseRequest
+	(*RebuildKnowledgeBaseRequest)(nil),   // 21: granary.v1.RebuildKnowledgeBaseRequest
+	(*RebuildKnowledgeBaseResponse)(nil),  // 22: granary.v1.RebuildKnowledgeBaseResponse
+	(*ControlRebuildRequest)(nil),         // 23: granary.v1.ControlRebuildRequest
+	(*ControlRebuildResponse)(nil),        // 24: granary.v1.ControlRebuildResponse
+	(*PromoteRebuildRequest)(nil),         // 25: granary.v1.PromoteRebuildRequest
+	(*PromoteRebuildResponse)(nil),        // 26: granary.v1.PromoteRebuildResponse
+	(*RollBackKnowledgeBaseRequest)(nil),  // 27: granary.v1.RollBackKnowledgeBaseRequest
+	(*RollBackKnowledgeBaseResponse)(nil), // 28: granary.v1.RollBackKnowledgeBaseResponse
+	nil,                                   // 29: granary.v1.KnowledgeBase.DocumentCountsEntry
+	nil,                                   // 30: granary.v1.KnowledgeBase.LabelsEntry
+	nil,                                   // 31: granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	(*ChunkingConfig)(nil),                // 32: granary.v1.ChunkingConfig
+	(*timestamppb.Timestamp)(nil),         // 33: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
+	(*Config)(nil),                        // 35: granary.v1.Config
+	(*EffectiveConfig)(nil),               // 36: granary.v1.EffectiveConfig
+	(*History)(nil),                       // 37: granary.v1.History
+	(*Replica)(nil),                       // 38: granary.v1.Replica
+	(ListOrder)(0),                        // 39: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),         // 40: google.protobuf.FieldMask
+	(*CheckKnowledgeBaseRequest)(nil),     // 41: granary.v1.CheckKnowledgeBaseRequest
+	(*ListRevisionsRequest)(nil),          // 42: granary.v1.ListRevisionsRequest
+	(*RestoreKnowledgeBaseRequest)(nil),   // 43: granary.v1.RestoreKnowledgeBaseRequest
+	(*CheckKnowledgeBaseResponse)(nil),    // 44: granary.v1.CheckKnowledgeBaseResponse
+	(*emptypb.Empty)(nil),                 // 45: google.protobuf.Empty
+	(*ListRevisionsResponse)(nil),         // 46: granary.v1.ListRevisionsResponse
+	(*RestoreKnowledgeBaseResponse)(nil),  // 47: granary.v1.RestoreKnowledgeBaseResponse
 }
 var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Generation.state:type_name -> granary.v1.GenerationState
-	31, // 1: granary.v1.Generation.chunking:type_name -> granary.v1.ChunkingConfig
-	32, // 2: granary.v1.Generation.begin_time:type_name -> google.protobuf.Timestamp
-	32, // 3: granary.v1.Generation.serve_time:type_name -> google.protobuf.Timestamp
-	32, // 4: granary.v1.Generation.expire_time:type_name -> google.protobuf.Timestamp
+	32, // 1: granary.v1.Generation.chunking:type_name -> granary.v1.ChunkingConfig
+	33, // 2: granary.v1.Generation.begin_time:type_name -> google.protobuf.Timestamp
+	33, // 3: granary.v1.Generation.serve_time:type_name -> google.protobuf.Timestamp
+	33, // 4: granary.v1.Generation.expire_time:type_name -> google.protobuf.Timestamp
 	5,  // 5: granary.v1.Generation.kept:type_name -> granary.v1.KeptChunks
-	33, // 6: granary.v1.Generation.interim_time_left:type_name -> google.protobuf.Duration
+	34, // 6: granary.v1.Generation.interim_time_left:type_name -> google.protobuf.Duration
 	4,  // 7: granary.v1.Generation.throughput:type_name -> granary.v1.Throughput
-	33, // 8: granary.v1.Throughput.time_left:type_name -> google.protobuf.Duration
-	33, // 9: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
+	34, // 8: granary.v1.Throughput.time_left:type_name -> google.protobuf.Duration
+	34, // 9: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
 	1,  // 10: granary.v1.Retention.from:type_name -> granary.v1.RetentionBasis
-	34, // 11: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
-	35, // 12: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
-	28, // 13: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
-	32, // 14: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	32, // 15: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
+	35, // 11: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
+	36, // 12: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
+	29, // 13: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
+	33, // 14: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	33, // 15: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
 	6,  // 16: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
 	3,  // 17: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
-	29, // 18: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
-	33, // 19: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
-	32, // 20: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
-	32, // 21: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
-	32, // 22: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
-	33, // 23: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
-	36, // 24: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
-	8,  // 25: granary.v1.KnowledgeBase.records:type_name -> granary.v1.RecordStatus
+	30, // 18: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
+	34, // 19: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
+	33, // 20: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
+	33, // 21: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
+	33, // 22: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
+	34, // 23: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
+	37, // 24: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
+	9,  // 25: granary.v1.KnowledgeBase.records:type_name -> granary.v1.RecordStatus
 	4,  // 26: granary.v1.KnowledgeBase.throughput:type_name -> granary.v1.Throughput
-	37, // 27: granary.v1.KnowledgeBase.replicas:type_name -> granary.v1.Replica
-	34, // 28: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	6,  // 29: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	30, // 30: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	33, // 31: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	33, // 32: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
-	7,  // 33: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 34: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	38, // 35: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	7,  // 36: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	7,  // 37: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	39, // 38: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	7,  // 39: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 40: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 41: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	7,  // 42: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 43: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 44: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	9,  // 45: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	11, // 46: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	15, // 47: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
-	40, // 48: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	13, // 49: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	17, // 50: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	19, // 51: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	20, // 52: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	22, // 53: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	24, // 54: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	26, // 55: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	41, // 56: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	42, // 57: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	10, // 58: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	12, // 59: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	16, // 60: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
-	43, // 61: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	14, // 62: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	18, // 63: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	44, // 64: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	21, // 65: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	23, // 66: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	25, // 67: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	27, // 68: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	45, // 69: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	46, // 70: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	58, // [58:71] is the sub-list for method output_type
-	45, // [45:58] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	38, // 27: granary.v1.KnowledgeBase.replicas:type_name -> granary.v1.Replica
+	8,  // 28: granary.v1.KnowledgeBase.readers:type_name -> granary.v1.ReaderStatus
+	35, // 29: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	6,  // 30: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	31, // 31: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	34, // 32: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	34, // 33: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	7,  // 34: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 35: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	39, // 36: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	7,  // 37: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	7,  // 38: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	40, // 39: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	7,  // 40: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 41: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 42: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	7,  // 43: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 44: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 45: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	10, // 46: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	12, // 47: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	16, // 48: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	41, // 49: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	14, // 50: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	18, // 51: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	20, // 52: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	21, // 53: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	23, // 54: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	25, // 55: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	27, // 56: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	42, // 57: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	43, // 58: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	11, // 59: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	13, // 60: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	17, // 61: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	44, // 62: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	15, // 63: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	19, // 64: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	45, // 65: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	22, // 66: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	24, // 67: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	26, // 68: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	28, // 69: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	46, // 70: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	47, // 71: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	59, // [59:72] is the sub-list for method output_type
+	46, // [46:59] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }
@@ -2497,7 +2574,7 @@ func file_granary_v1_knowledge_base_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_knowledge_base_proto_rawDesc), len(file_granary_v1_knowledge_base_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

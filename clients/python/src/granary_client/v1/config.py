@@ -196,7 +196,7 @@ class EffectiveConfig(Message):
 
 
 class FiguresConfig(Message):
-    """Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+    """Settings for how figures and picture files are read and described. A change applies
     to documents processed afterwards, and to the others when they are reindexed.
     """
 
@@ -204,6 +204,9 @@ class FiguresConfig(Message):
     describe: bool | None = None
     # Maximum number of different pictures that are described in one document. Default: 100.
     max_descriptions: int | None = None
+    # Whether OCR reads the illustrations in PDFs, Word files and slides, such as screenshots. Scans and
+    # image files are read either way. Default: true.
+    ocr: bool | None = None
 
 
 class VisionConfig(Message):

@@ -49,6 +49,19 @@ class OnDuplicate(Enum):
     FAIL = "ON_DUPLICATE_FAIL"
 
 
+class ReaderState(Enum):
+    """How the text of a document relates to the server's current reader (parser) of its file type."""
+
+    # There is nothing to do or to report.
+    UNSPECIFIED = "READER_STATE_UNSPECIFIED"
+    # The text is from an older version of the reader.
+    OUTDATED = "READER_STATE_OUTDATED"
+    # DOCUMENT_ACTION_REPROCESS_OUTDATED is in progress.
+    REPROCESSING = "READER_STATE_REPROCESSING"
+    # That action has changed the text. This state lasts until the document's next version.
+    CHANGED = "READER_STATE_CHANGED"
+
+
 class RecordOutcome(Enum):
     """What a bulk call did with one record."""
 
@@ -74,6 +87,9 @@ class DocumentAction(Enum):
     DELETE = "DOCUMENT_ACTION_DELETE"
     # Sets and removes metadata keys. Other keys are unchanged.
     EDIT_METADATA = "DOCUMENT_ACTION_EDIT_METADATA"
+    # Reprocesses the documents with READER_STATE_OUTDATED, after all other work. One that fails, is
+    # cancelled or would lose the text of its scans becomes ready again with its old text.
+    REPROCESS_OUTDATED = "DOCUMENT_ACTION_REPROCESS_OUTDATED"
 
 
 class TextFormat(Enum):
@@ -133,6 +149,22 @@ class DocumentError(Message):
     retry_time: datetime.datetime | None = None
 
 
+class ReprocessingCost(Message):
+    """The most that DOCUMENT_ACTION_REPROCESS_OUTDATED takes for some documents."""
+
+    document_count: int = 0
+    source_bytes: int = 0
+    # Pages, slides and sheets. Other formats have none.
+    page_count: int = 0
+    # The pages of PDFs and image files without stored results of OCR. Only those with a scan, or
+    # with a picture of text, go to OCR.
+    ocr_page_count: int = 0
+    # The other documents without such results, if their format can have pictures that go to OCR.
+    ocr_document_count: int = 0
+    # The chunks that have vectors. Only those whose text changes are embedded again.
+    embedded_chunk_count: int = 0
+
+
 class Document(Identified, Message):
     """A document in a knowledge base."""
 
@@ -186,8 +218,14 @@ class Document(Identified, Message):
     origin: str = ""
     # All metadata with its types. Empty if all values are strings.
     typed_metadata: dict[str, MetadataValue] = {}
-    # The URL returned unchanged content, so this version was not processed.
+    # This version has the chunks of the one before: its URL returned unchanged content, or
+    # DOCUMENT_ACTION_REPROCESS_OUTDATED did not replace them.
     unchanged: bool = False
+    # The version of the reader that extracted the searchable text. Each file type counts from 0.
+    reader_version: int = 0
+    reader_state: ReaderState = ReaderState.UNSPECIFIED
+    # Why DOCUMENT_ACTION_REPROCESS_OUTDATED has left the document with its old text.
+    reader_error: DocumentError | None = None
     # The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
     site: str = ""
     # The connector that the document was synced by: knowledgeBases/{kb}/connectors/{connector}.
@@ -637,6 +675,8 @@ class ListDocumentsRequest(Message):
     count: bool = False
     # Returns only documents that have warnings, such as about pages that were not read.
     with_warnings: bool = False
+    # Returns only documents with this reader state.
+    reader_state: ReaderState = ReaderState.UNSPECIFIED
     # Returns only documents in the folder with this path, and in its subfolders. "/" is the top level.
     folder: str = ""
     # With folder: leaves out the documents in subfolders.
@@ -668,6 +708,8 @@ class ListDocumentsResponse(Message):
     # How the request's batch was last imported, if that is known and the caller may see all its
     # documents.
     reading: TableReading | None = None
+    # With count and READER_STATE_OUTDATED: the cost for the matching documents on all pages.
+    reprocessing_cost: ReprocessingCost | None = None
 
 
 class UpdateDocumentRequest(Message):
@@ -730,6 +772,8 @@ class DocumentFilter(Message):
     name_contains: str = ""
     # Matches only documents that have warnings.
     with_warnings: bool = False
+    # Matches only documents with this reader state.
+    reader_state: ReaderState = ReaderState.UNSPECIFIED
     # A filter expression, as in ListDocumentsRequest.filter.
     expression: str = ""
     # If set, matches only documents that existed at this revision, such as the revision of a list

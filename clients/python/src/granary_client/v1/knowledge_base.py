@@ -191,6 +191,16 @@ class KnowledgeBase(Message):
     # The replicas that run now. There are none while the index is unloaded, and fewer than replica_count if
     # the cluster is too small. Empty for callers who may not see all documents. Output only.
     replicas: list[Replica] = []
+    # Unset if all its counts are 0, and until an upgrade from 0.7.0 is finished. Output only.
+    readers: ReaderStatus | None = None
+
+
+class ReaderStatus(Message):
+    """The number of documents that the caller sees, by Document.reader_state."""
+
+    outdated_count: int = 0
+    reprocessing_count: int = 0
+    changed_count: int = 0
 
 
 class RecordStatus(Message):

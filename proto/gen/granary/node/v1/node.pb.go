@@ -5189,6 +5189,7 @@ type GetUse struct {
 	Recount bool `protobuf:"varint,1,opt,name=recount,proto3" json:"recount,omitempty"`
 	// Who asked the tenant, for Use.hidden_documents.
 	Caller        *Header `protobuf:"bytes,50,opt,name=caller,proto3" json:"caller,omitempty"`
+	CountOutdated bool    `protobuf:"varint,170,opt,name=count_outdated,json=countOutdated,proto3" json:"count_outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5237,6 +5238,13 @@ func (x *GetUse) GetCaller() *Header {
 	return nil
 }
 
+func (x *GetUse) GetCountOutdated() bool {
+	if x != nil {
+		return x.CountOutdated
+	}
+	return false
+}
+
 type Use struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of the incarnation that answers; empty when there is none.
@@ -5256,8 +5264,10 @@ type Use struct {
 	// The part of the figures that GetUse.caller may not see.
 	HiddenDocuments int64 `protobuf:"varint,50,opt,name=hidden_documents,json=hiddenDocuments,proto3" json:"hidden_documents,omitempty"`
 	HiddenBytes     int64 `protobuf:"varint,51,opt,name=hidden_bytes,json=hiddenBytes,proto3" json:"hidden_bytes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// With GetUse.count_outdated: the documents that an older reader has processed.
+	OutdatedDocuments int64 `protobuf:"varint,170,opt,name=outdated_documents,json=outdatedDocuments,proto3" json:"outdated_documents,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Use) Reset() {
@@ -5363,6 +5373,13 @@ func (x *Use) GetHiddenDocuments() int64 {
 func (x *Use) GetHiddenBytes() int64 {
 	if x != nil {
 		return x.HiddenBytes
+	}
+	return 0
+}
+
+func (x *Use) GetOutdatedDocuments() int64 {
+	if x != nil {
+		return x.OutdatedDocuments
 	}
 	return 0
 }
@@ -14156,10 +14173,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vStorageHeld\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x12\x12\n" +
-	"\x04used\x18\x03 \x01(\x03R\x04used\"S\n" +
+	"\x04used\x18\x03 \x01(\x03R\x04used\"{\n" +
 	"\x06GetUse\x12\x18\n" +
 	"\arecount\x18\x01 \x01(\bR\arecount\x12/\n" +
-	"\x06caller\x182 \x01(\v2\x17.granary.node.v1.HeaderR\x06caller\"\xfa\x02\n" +
+	"\x06caller\x182 \x01(\v2\x17.granary.node.v1.HeaderR\x06caller\x12&\n" +
+	"\x0ecount_outdated\x18\xaa\x01 \x01(\bR\rcountOutdated\"\xaa\x03\n" +
 	"\x03Use\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12!\n" +
@@ -14171,7 +14189,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xc7'\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\x12.\n" +
+	"\x12outdated_documents\x18\xaa\x01 \x01(\x03R\x11outdatedDocuments\"\xc7'\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +

@@ -220,8 +220,10 @@ type ParseStep struct {
 	// A long scan may end early, so that the owner can divide its remaining pages among nodes.
 	MaySplit bool `protobuf:"varint,7,opt,name=may_split,json=maySplit,proto3" json:"may_split,omitempty"`
 	// If set, the result has only what OCR reads on these pages, which are numbered from 1.
-	FirstPage     int32 `protobuf:"varint,8,opt,name=first_page,json=firstPage,proto3" json:"first_page,omitempty"`
-	LastPage      int32 `protobuf:"varint,9,opt,name=last_page,json=lastPage,proto3" json:"last_page,omitempty"`
+	FirstPage int32 `protobuf:"varint,8,opt,name=first_page,json=firstPage,proto3" json:"first_page,omitempty"`
+	LastPage  int32 `protobuf:"varint,9,opt,name=last_page,json=lastPage,proto3" json:"last_page,omitempty"`
+	// OCR reads scans, but no illustrations.
+	OnlyScans     bool `protobuf:"varint,10,opt,name=only_scans,json=onlyScans,proto3" json:"only_scans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -317,6 +319,13 @@ func (x *ParseStep) GetLastPage() int32 {
 		return x.LastPage
 	}
 	return 0
+}
+
+func (x *ParseStep) GetOnlyScans() bool {
+	if x != nil {
+		return x.OnlyScans
+	}
+	return false
 }
 
 // Embeds passages with a model that runs in the node's process.
@@ -440,7 +449,9 @@ type StepResult struct {
 	// In the encoding of the parser's sandbox.
 	Parsed []byte `protobuf:"bytes,3,opt,name=parsed,proto3" json:"parsed,omitempty"`
 	// One for each passage.
-	Embeddings    []*StepEmbedding `protobuf:"bytes,4,rep,name=embeddings,proto3" json:"embeddings,omitempty"`
+	Embeddings []*StepEmbedding `protobuf:"bytes,4,rep,name=embeddings,proto3" json:"embeddings,omitempty"`
+	// What OCR has read for parsed, by the hash of each picture.
+	OcrResults    map[string][]byte `protobuf:"bytes,5,rep,name=ocr_results,json=ocrResults,proto3" json:"ocr_results,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +510,13 @@ func (x *StepResult) GetParsed() []byte {
 func (x *StepResult) GetEmbeddings() []*StepEmbedding {
 	if x != nil {
 		return x.Embeddings
+	}
+	return nil
+}
+
+func (x *StepResult) GetOcrResults() map[string][]byte {
+	if x != nil {
+		return x.OcrResults
 	}
 	return nil
 }
@@ -611,7 +629,7 @@ const file_granary_node_v1_step_proto_rawDesc = "" +
 	"\flow_priority\x18\x04 \x01(\bR\vlowPriority\x122\n" +
 	"\x05parse\x18\x05 \x01(\v2\x1a.granary.node.v1.ParseStepH\x00R\x05parse\x122\n" +
 	"\x05embed\x18\x06 \x01(\v2\x1a.granary.node.v1.EmbedStepH\x00R\x05embedB\a\n" +
-	"\x05input\"\xf4\x01\n" +
+	"\x05input\"\x93\x02\n" +
 	"\tParseStep\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x1d\n" +
 	"\n" +
@@ -624,14 +642,17 @@ const file_granary_node_v1_step_proto_rawDesc = "" +
 	"\tmay_split\x18\a \x01(\bR\bmaySplit\x12\x1d\n" +
 	"\n" +
 	"first_page\x18\b \x01(\x05R\tfirstPage\x12\x1b\n" +
-	"\tlast_page\x18\t \x01(\x05R\blastPage\"[\n" +
+	"\tlast_page\x18\t \x01(\x05R\blastPage\x12\x1d\n" +
+	"\n" +
+	"only_scans\x18\n" +
+	" \x01(\bR\tonlyScans\"[\n" +
 	"\tEmbedStep\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x128\n" +
 	"\bpassages\x18\x02 \x03(\v2\x1c.granary.node.v1.StepPassageR\bpassages\"W\n" +
 	"\vStepPassage\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x1a\n" +
 	"\blanguage\x18\x02 \x01(\tR\blanguage\x12\x18\n" +
-	"\acontext\x18\x03 \x01(\fR\acontext\"\xb0\x01\n" +
+	"\acontext\x18\x03 \x01(\fR\acontext\"\xbd\x02\n" +
 	"\n" +
 	"StepResult\x126\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x1c.granary.node.v1.StepOutcomeR\aoutcome\x12\x12\n" +
@@ -639,7 +660,12 @@ const file_granary_node_v1_step_proto_rawDesc = "" +
 	"\x06parsed\x18\x03 \x01(\fR\x06parsed\x12>\n" +
 	"\n" +
 	"embeddings\x18\x04 \x03(\v2\x1e.granary.node.v1.StepEmbeddingR\n" +
-	"embeddings\"\\\n" +
+	"embeddings\x12L\n" +
+	"\vocr_results\x18\x05 \x03(\v2+.granary.node.v1.StepResult.OcrResultsEntryR\n" +
+	"ocrResults\x1a=\n" +
+	"\x0fOcrResultsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\\\n" +
 	"\rStepEmbedding\x12\x14\n" +
 	"\x05space\x18\x01 \x01(\rR\x05space\x125\n" +
 	"\avectors\x18\x02 \x03(\v2\x1b.granary.node.v1.StepVectorR\avectors\"$\n" +
@@ -668,7 +694,7 @@ func file_granary_node_v1_step_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_step_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_step_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_granary_node_v1_step_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_granary_node_v1_step_proto_goTypes = []any{
 	(StepOutcome)(0),      // 0: granary.node.v1.StepOutcome
 	(*Step)(nil),          // 1: granary.node.v1.Step
@@ -678,6 +704,7 @@ var file_granary_node_v1_step_proto_goTypes = []any{
 	(*StepResult)(nil),    // 5: granary.node.v1.StepResult
 	(*StepEmbedding)(nil), // 6: granary.node.v1.StepEmbedding
 	(*StepVector)(nil),    // 7: granary.node.v1.StepVector
+	nil,                   // 8: granary.node.v1.StepResult.OcrResultsEntry
 }
 var file_granary_node_v1_step_proto_depIdxs = []int32{
 	2, // 0: granary.node.v1.Step.parse:type_name -> granary.node.v1.ParseStep
@@ -685,12 +712,13 @@ var file_granary_node_v1_step_proto_depIdxs = []int32{
 	4, // 2: granary.node.v1.EmbedStep.passages:type_name -> granary.node.v1.StepPassage
 	0, // 3: granary.node.v1.StepResult.outcome:type_name -> granary.node.v1.StepOutcome
 	6, // 4: granary.node.v1.StepResult.embeddings:type_name -> granary.node.v1.StepEmbedding
-	7, // 5: granary.node.v1.StepEmbedding.vectors:type_name -> granary.node.v1.StepVector
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 5: granary.node.v1.StepResult.ocr_results:type_name -> granary.node.v1.StepResult.OcrResultsEntry
+	7, // 6: granary.node.v1.StepEmbedding.vectors:type_name -> granary.node.v1.StepVector
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_step_proto_init() }
@@ -708,7 +736,7 @@ func file_granary_node_v1_step_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_step_proto_rawDesc), len(file_granary_node_v1_step_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
