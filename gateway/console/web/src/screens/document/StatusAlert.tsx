@@ -9,9 +9,9 @@ import { describeError } from "./stages";
 
 /** Shows a document's error, wait reason and warnings, and whether searches see an older version. */
 export function StatusAlert({ document }: { document: Document }): ReactNode {
-  const { error, state, waitReason, version, searchableVersion, warnings } = document;
+  const { error, state, waitReason, version, searchableVersion, warnings, readerError } = document;
   const behind = searchableVersion > 0n && searchableVersion !== version;
-  if (!error && !waitReason && !behind && !warnings.length) return null;
+  if (!error && !waitReason && !behind && !readerError && !warnings.length) return null;
   return (
     <Alert color={state === DocumentState.FAILED ? "red" : "yellow"} className="written">
       {error && (
@@ -32,6 +32,7 @@ export function StatusAlert({ document }: { document: Document }): ReactNode {
       )}
       {waitReason && !error && <Text size="sm">{describeWait(document)}</Text>}
       {behind && <Text size="sm">Searches still use version {searchableVersion}, which is shown here.</Text>}
+      {readerError && <Text size="sm">Reprocessing kept the old text: {readerError.message}</Text>}
       {[...new Set(warnings)].map((warning) => (
         <Text key={warning} size="sm">
           Note: {warning}

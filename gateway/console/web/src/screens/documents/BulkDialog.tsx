@@ -21,13 +21,14 @@ interface Props {
 
 function requestFor({ kb, action, rows, selection }: Props) {
   const names = selection.marked.map((id) => `knowledgeBases/${kb}/documents/${id}`);
-  const { states, folder, nameContains, expression, withWarnings } = rows.filter;
+  const { states, folder, nameContains, expression, withWarnings, readerState } = rows.filter;
   const filter = {
     states,
     folder,
     nameContains,
     expression,
     withWarnings,
+    readerState,
     revision: rows.revision,
     exceptNames: names,
   };

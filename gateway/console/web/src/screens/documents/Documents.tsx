@@ -18,6 +18,7 @@ import { firstRow, useFilter } from "./filter";
 import { Folders } from "./folders/Folders";
 import { acceptsFiles, listFolders, useListing } from "./folders/listing";
 import { topLevel } from "./folders/paths";
+import { OutdatedNotice } from "./OutdatedNotice";
 import { useRows } from "./rows";
 import { useSelection } from "./selection";
 import { UploadRule, useUploadRule } from "./UploadRule";
@@ -72,7 +73,8 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const selection = useSelection(read.data?.total ?? 0);
   const mayEdit = useHasRole("editor", base);
   const access = useUploadRule(base.uid);
-  const narrowed = read.data?.filter.nameContains || read.data?.filter.expression || read.data?.filter.withWarnings;
+  const shown = read.data?.filter;
+  const narrowed = shown?.nameContains || shown?.expression || shown?.withWarnings || shown?.readerState;
   const empty = read.data && !narrowed && !Object.keys(read.data.counts).length;
 
   const path = filter.folder || topLevel;
@@ -81,6 +83,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const mayAdd = mayEdit && (!folder || acceptsFiles(folder));
   return (
     <>
+      {mayEdit && <OutdatedNotice base={base} />}
       <Folders kb={kb} base={base} path={path} listing={listing.data} />
       <ErrorAlert error={!read.error && listing.error} />
       {mayAdd && (
@@ -105,7 +108,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
         </AddDocuments>
       )}
       {mayAdd && <UploadRule uid={base.uid} folder={folder} />}
-      {!empty && <Filters filter={filter} counts={read.data?.counts} />}
+      {!empty && <Filters filter={filter} counts={read.data?.counts} readers={base.readers} />}
       {!empty && <FilterExpression kb={kb} expression={filter.expression} />}
       <ErrorAlert error={!read.error && lost} />
       <QueryResult of={read}>

@@ -1,10 +1,11 @@
 import { Button, Checkbox, Group, NativeSelect, TextInput } from "@mantine/core";
 import { useDebouncedCallback } from "@mantine/hooks";
+import type { ReaderStatus } from "@v1/knowledge_base_pb";
 import { type ReactNode, useEffect, useState } from "react";
 import { count } from "../../ui/format";
 import { stateColour } from "../../ui/StateBadge";
 import { type ParamChanges, useUrlParams } from "../../ui/urlParams";
-import { type Counts, countIn, type Filter, groups } from "./filter";
+import { type Counts, countIn, type Filter, groups, readerFilters } from "./filter";
 import { nothingSelected } from "./selection";
 
 const orders = [
@@ -15,7 +16,13 @@ const orders = [
   { value: "size desc", label: "Largest first" },
 ];
 
-export function Filters({ filter, counts }: { filter: Filter; counts?: Counts }): ReactNode {
+interface Props {
+  filter: Filter;
+  counts?: Counts;
+  readers?: ReaderStatus;
+}
+
+export function Filters({ filter, counts, readers }: Props): ReactNode {
   const [, change] = useUrlParams();
   // Clear the selection, so that no action applies to documents from another list.
   const show = (changes: ParamChanges, replace = false) =>
@@ -49,6 +56,18 @@ export function Filters({ filter, counts }: { filter: Filter; counts?: Counts })
           checked={filter.withWarnings}
           onChange={({ target }) => show({ warnings: target.checked ? "1" : "" })}
         />
+        {readerFilters
+          .filter(({ state, total }) => readers?.[total] || filter.readerState === state)
+          .map(({ id, label, state }) => (
+            <Checkbox
+              key={id}
+              size="xs"
+              ml="xs"
+              label={label}
+              checked={filter.readerState === state}
+              onChange={({ target }) => show({ reader: target.checked ? id : "" })}
+            />
+          ))}
       </Group>
       <Group gap="xs" wrap="nowrap" w={{ base: "100%", md: 400 }}>
         <TextInput

@@ -1,4 +1,4 @@
-import { DocumentState } from "@v1/document_pb";
+import { DocumentState, ReaderState } from "@v1/document_pb";
 import { stateLabel } from "../../ui/StateBadge";
 import { useUrlParams } from "../../ui/urlParams";
 
@@ -35,6 +35,12 @@ export function isPendingState(state: DocumentState): boolean {
   return state >= DocumentState.QUEUED && state <= DocumentState.INDEXING;
 }
 
+/** The reader states that the list can select, with their values in the URL. */
+export const readerFilters = [
+  { id: "outdated", label: "Outdated", state: ReaderState.OUTDATED, total: "outdatedCount" },
+  { id: "changed", label: "Text changed", state: ReaderState.CHANGED, total: "changedCount" },
+] as const;
+
 /** The list's filter and order, from the URL. */
 export interface Filter {
   group: StateGroup;
@@ -44,6 +50,7 @@ export interface Filter {
   nameContains: string;
   expression: string;
   withWarnings: boolean;
+  readerState: ReaderState;
   /** Empty for the newest first, "oldest", or an order_by of the API. */
   order: string;
   /** Identifies the list: equal filters have equal keys. */
@@ -58,10 +65,11 @@ export function useFilter(): Filter {
   const nameContains = address.get("q") ?? "";
   const expression = address.get("filter") ?? "";
   const withWarnings = address.has("warnings");
+  const readerState = readerFilters.find(({ id }) => id === address.get("reader"))?.state ?? ReaderState.UNSPECIFIED;
   const order = address.get("order") ?? "";
   const states = group.states.map((name) => DocumentState[name]);
-  const key = JSON.stringify([group.id, order, folder, nameContains, expression, withWarnings]);
-  return { group, states, folder, nameContains, expression, withWarnings, order, key };
+  const key = JSON.stringify([group.id, order, folder, nameContains, expression, withWarnings, readerState]);
+  return { group, states, folder, nameContains, expression, withWarnings, readerState, order, key };
 }
 
 /** Returns the index of the first visible row, from the URL. */

@@ -29,11 +29,21 @@ const stride = 100;
 const { listDocuments } = DocumentService.method;
 
 async function readRows(kb: string, filter: Filter, skip: number, signal: AbortSignal): Promise<Rows> {
-  const { states, folder, nameContains, expression, withWarnings } = filter;
+  const { states, folder, nameContains, expression, withWarnings, readerState } = filter;
   const order = { "": ListOrder.NEWEST_FIRST, oldest: ListOrder.OLDEST_FIRST }[filter.order];
   const sorted = order === undefined ? { orderBy: filter.order } : { order };
   const part = { skip, pageSize: 2 * stride, count: true };
-  const request = { parent: kb, states, folder, nameContains, withWarnings, filter: expression, ...sorted, ...part };
+  const request = {
+    parent: kb,
+    states,
+    folder,
+    nameContains,
+    withWarnings,
+    readerState,
+    filter: expression,
+    ...sorted,
+    ...part,
+  };
   const {
     documents,
     stateCounts: counts,
@@ -69,8 +79,9 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     if (item.case === "event" && changesFolders.test(item.value.type)) {
       readFoldersSoon();
     }
-    if (item.case === "event" && localModel.test(base?.generations[0]?.model ?? "")) {
-      readBaseSoon(); // for the model's progress
+    const hasOutdated = base?.readers?.outdatedCount || base?.readers?.reprocessingCount;
+    if (item.case === "event" && (hasOutdated || localModel.test(base?.generations[0]?.model ?? ""))) {
+      readBaseSoon(); // for their number, and the model's progress
     }
     // No event records that a document starts waiting, and a response in flight may predate it.
     const waits = item.case === "progress" && item.value.waitReason && read.isFetching;

@@ -311,6 +311,7 @@ export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
   const figuresIn = (form: FormData) => ({
     describe: { true: true, false: false }[fieldValue(form, path("describe"))],
     maxDescriptions: numberIn(form, path("max_descriptions")),
+    ocr: { true: true, false: false }[fieldValue(form, path("ocr"))],
   });
   return (
     <SettingsForm
@@ -329,6 +330,13 @@ export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
         <TextInput
           label="Max descriptions per document"
           {...numberField(path("max_descriptions"), own?.maxDescriptions, effective?.maxDescriptions, 1, 1000)}
+        />
+        <NativeSelect
+          name={path("ocr")}
+          label="Read illustrations with OCR"
+          description="Scans are read either way."
+          data={switches}
+          defaultValue={String(own?.ocr ?? "")}
         />
       </SimpleGrid>
       <Text size="sm" c="dimmed">
