@@ -731,6 +731,11 @@ paths:
                   format: date-time
                   examples:
                     - "2027-01-01T09:00:00Z"
+                verification:
+                  $ref: "#/components/schemas/Verification"
+                  description: |-
+                    Makes a new document a verified answer, or reviews an existing one. It must be uploaded Markdown
+                    or plain text.
                 file:
                   description: The files.
                   type: array
@@ -9842,6 +9847,9 @@ components:
           description: |-
             Set for recordings and subtitles: the part of the passage that is closest to the statement in
             wording, or else all of it.
+        verified:
+          description: The cited document is a verified answer.
+          type: boolean
     ClusterHealth:
       description: The cluster's health.
       type: object
@@ -11585,6 +11593,9 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        verification:
+          $ref: "#/components/schemas/Verification"
+          description: Set for a verified answer. Public keys and scoped tokens get neither its author nor its sources.
     DocumentAction:
       description: |-
         The action that BatchChangeDocuments applies.
@@ -11772,6 +11783,11 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        verification:
+          $ref: "#/components/schemas/Verification"
+          description: |-
+            Makes a new document a verified answer, or reviews an existing one. It must be uploaded Markdown
+            or plain text.
     DocumentState:
       description: |-
         The processing state of a document version.
@@ -14637,6 +14653,9 @@ components:
         time:
           $ref: "#/components/schemas/TimeRange"
           description: "Set for recordings and subtitles: when the text is spoken."
+        verified:
+          description: The document is a verified answer, and neither it nor its sources have changed since.
+          type: boolean
     IdentityProvider:
       description: |-
         The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
@@ -15315,6 +15334,11 @@ components:
         effectiveConfig:
           $ref: "#/components/schemas/EffectiveConfig"
           description: The effective settings and the layer that each comes from. Output only.
+        defaultConfig:
+          $ref: "#/components/schemas/Config"
+          description: |-
+            Output only. The settings that apply where config has none: those of the tenant, or else the
+            built-in ones. It leaves out the assistant and the fields of records.
         documentCounts:
           description: "Number of documents by state, for example {\"READY\": 12}. Output only."
           type: object
@@ -15959,6 +15983,9 @@ components:
             order or after.
           type: string
           maxLength: 160
+        withVerification:
+          description: Lists only verified answers.
+          type: boolean
     ListDocumentsResponse:
       type: object
       properties:
@@ -21978,6 +22005,80 @@ components:
           description: The sum of each day's storageBytes. Divide it by the number of days for the average.
           type: string
           format: int64
+    Verification:
+      description: |-
+        Marks a document as a verified answer: a text that an editor vouches for. When a question retrieves
+        it, the LLM reads it first. Only those who may read all its sources can see it.
+      type: object
+      properties:
+        sources:
+          description: The documents of the same knowledge base that the answer is based on.
+          type: array
+          items:
+            $ref: "#/components/schemas/VerifiedSource"
+          maxItems: 50
+        reviewTime:
+          description: When the answer is due for its next review. The default is 180 days after it is verified.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        author:
+          description: "Output only. Who verified it: an email address, or else the subject of the credential."
+          type: string
+          maxLength: 512
+        verifyTime:
+          description: Output only. When it was verified.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        state:
+          $ref: "#/components/schemas/VerificationState"
+          description: Output only. Whether it needs a review.
+    VerificationState:
+      description: |-
+        Whether a verified answer needs a review. To review one, add its text again with a Verification.
+
+        - `VERIFICATION_STATE_UNSPECIFIED`: Not set.
+        - `VERIFICATION_STATE_VERIFIED`: It needs no review.
+        - `VERIFICATION_STATE_REVIEW_DUE`: Its review date has passed. It still counts as verified.
+        - `VERIFICATION_STATE_SOURCE_CHANGED`: A source has changed. The answer counts as an ordinary document until it is reviewed.
+        - `VERIFICATION_STATE_TEXT_CHANGED`: Its own text was replaced without a Verification, with the same effect.
+        - `VERIFICATION_STATE_SOURCE_DELETED`: A source was deleted. No search finds the answer, and only editors can get it.
+      type: string
+      enum:
+        - VERIFICATION_STATE_UNSPECIFIED
+        - VERIFICATION_STATE_VERIFIED
+        - VERIFICATION_STATE_REVIEW_DUE
+        - VERIFICATION_STATE_SOURCE_CHANGED
+        - VERIFICATION_STATE_TEXT_CHANGED
+        - VERIFICATION_STATE_SOURCE_DELETED
+    VerifiedSource:
+      description: A document that a verified answer is based on.
+      type: object
+      required:
+        - document
+      properties:
+        document:
+          description: The document's id or resource name.
+          type: string
+          minLength: 1
+          maxLength: 256
+        displayName:
+          description: Output only. Empty if the document was deleted.
+          type: string
+        changed:
+          description: Output only. Its content has changed since the answer was verified.
+          type: boolean
+        deleted:
+          description: Output only. It was deleted since the answer was verified.
+          type: boolean
+        wasRestricted:
+          description: |-
+            Output only. It had an access rule when it was deleted, so only those who see all documents can
+            review the answer.
+          type: boolean
     VerifyAuditRequest:
       type: object
     VerifyAuditResponse:

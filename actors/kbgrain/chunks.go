@@ -19,7 +19,7 @@ import (
 // listChunks returns a page of a document's searchable chunks.
 func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListChunks()
-	d, err := g.findDocument(wire.ResourceID(r.GetParent()))
+	d, err := g.findQuotable(wire.ResourceID(r.GetParent()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return
@@ -68,7 +68,7 @@ func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 // getText returns a range of a document's extracted text.
 func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetGetText()
-	d, err := g.findDocument(wire.ResourceID(r.GetName()))
+	d, err := g.findQuotable(wire.ResourceID(r.GetName()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return

@@ -29,6 +29,10 @@ func (g *kbGrain) getDocument(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 	out, hidden := g.documentProto(d), g.hiddenFields(m.GetHeader())
 	hideFields(out, d, hidden)
+	if v := out.GetVerification(); v != nil && m.GetHeader().GetScopedCaller() != nil {
+		v.Author, v.Sources = "", nil
+	}
+
 	reply := &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: out}}
 	if !d.IsRecord() {
 		g.reply(c, reply)
@@ -58,6 +62,7 @@ func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 	}
 	out := wire.DocumentProto(g.ID().ID, d)
 	out.Folder = wire.DocumentFolder(g.kb, d)
+	out.Verification = wire.VerificationProto(g.kb, d.Verification, g.cfg.Now())
 	if p != nil {
 		out.State, out.Progress = granaryv1.DocumentState(p.state), p.fraction
 		out.WaitReason, out.WaitUntil = p.wait.Reason, wire.Timestamp(p.wait.Until)
@@ -187,6 +192,7 @@ func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, erro
 				Sha256:        src.GetSha256(),
 				SourceUrl:     src.GetUrl(),
 				Origin:        cmp.Or(spec.GetOrigin(), src.GetUrl()),
+				Verification:  spec.GetVerification(),
 			}
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: res}}
@@ -203,6 +209,11 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 	if err != nil {
 		return kb.AddRequest{}, err
 	}
+	verification, err := wire.VerificationOf(g.ID().ID, spec.GetVerification())
+	if err != nil {
+		return kb.AddRequest{}, err
+	}
+
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
 	if !g.cfg.Allows(kb.FeatureTableReadings) { // drafts do not pass [kb.Fit]
 		types = types.Unmarked()
@@ -233,6 +244,7 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 			LastModified: src.GetLastModified(),
 			File:         src.GetFile(),
 		},
+		Verification: verification,
 	}), nil
 }
 

@@ -125,6 +125,11 @@ func (e *exports) hasAccessRules(id string) bool {
 	return x.docs.Count(func(d *kb.Document) bool { return x.visible(d) && d.SourceAccess() != nil }) > 0
 }
 
+func (e *exports) hasVerifiedAnswers(id string) bool {
+	x := e.open[id]
+	return x.docs.Count(func(d *kb.Document) bool { return d.Verification != nil && x.visible(d) }) > 0
+}
+
 // end closes an export and collects the garbage that it held.
 func (e *exports) end(id string) {
 	x := e.open[id]
@@ -192,6 +197,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 		out.Export = exports.begin()
 		out.KnowledgeBase, out.HasAccessRules = g.knowledgeBaseProto(), exports.hasAccessRules(out.GetExport())
 		out.FolderRules = exports.folderRules(out.GetExport())
+		out.HasVerifiedAnswers = exports.hasVerifiedAnswers(out.GetExport())
 		out.KnowledgeBase.Config = wire.ConfigProto(g.work.rebuilder.configForExport())
 	}
 	switch id := out.GetExport(); {

@@ -39,6 +39,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		Description:     g.kb.Description(),
 		Config:          wire.ConfigProto(g.kb.Config()),
 		EffectiveConfig: wire.EffectiveProto(eff, g.kb.ConfigVersion(), s.version()),
+		DefaultConfig:   wire.ConfigProto(s.defaults()),
 		DocumentCounts:  make(map[string]int64),
 		ChunkCount:      g.kb.Documents.Chunks(),
 		SourceBytes:     g.kb.Documents.SourceBytes() + g.kb.Documents.FileBytes(),

@@ -55,7 +55,9 @@ func (b *base) seesAll(h *nodev1.Header) bool {
 func (b *base) readerOf(h *nodev1.Header) *kb.Reader {
 	switch {
 	case !b.seesAll(h):
-		return retrieval.WithScopeFilter(wire.ReaderOf(h.GetReader()), h.GetScopedCaller().GetFilter())
+		reader := wire.ReaderOf(h.GetReader())
+		reader.MayReview = b.mayReview(h)
+		return retrieval.WithScopeFilter(reader, h.GetScopedCaller().GetFilter())
 	case h.GetAsUser() != nil:
 		return wire.ReaderOf(h.GetAsUser())
 	}
@@ -71,7 +73,9 @@ func (b *base) asCaller(m *nodev1.KnowledgeBaseCall, f func()) {
 func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
 	h := m.GetHeader()
 	switch {
-	case h.GetAsUser() == nil && !g.kb.Access.InUse(), g.seesAll(h):
+	case h.GetAsUser() == nil && !g.kb.Access.InUse():
+		return checkSuspended(g, m)
+	case g.seesAll(h):
 		return nil
 	case h.GetAsUser() != nil:
 		return kb.AllDocumentsError("you may not act as another user")

@@ -27,7 +27,7 @@ func (b *base) accessUnder(policy kb.Policy, h *nodev1.Header) retrieval.Access 
 
 	// A committed document may have a rule that the decided state has dropped.
 	restricted := b.kb.Access.InUse() || reader.Filter != nil && b.kb.Access.HoldsMetadata() ||
-		policy.Revision != b.kb.Access.Policy().Revision
+		b.kb.Access.SuspendsAnswers() || policy.Revision != b.kb.Access.Policy().Revision
 
 	// Replaced records stay in the statistics of an index until a merge, and may have a field that is hidden now.
 	hidden := b.hiddenFields(h)

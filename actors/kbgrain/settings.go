@@ -232,6 +232,17 @@ func (s *tenantSettings) resolver() func(call settings.Config) settings.Effectiv
 	}
 }
 
+// defaults returns what the knowledge base would get without settings of its own. Its model stays in any case.
+func (s *tenantSettings) defaults() settings.Config {
+	var own settings.Config
+	own.Embedding.Model = new(s.servingModel())
+
+	out := s.resolve(own, settings.Config{}).FitModeToModel().Config()
+	out.Figures, _ = settings.ResolveFigures(s.current.config.Figures, own.Figures)
+	out.Vision, _ = settings.ResolveVision(s.current.config.Vision, own.Vision)
+	return out
+}
+
 // checkConfig validates a configuration, by itself and combined with the other layers.
 func (s *tenantSettings) checkConfig(own, call settings.Config) error {
 	if m := own.Embedding.Model; m != nil && settings.IsExternalModel(*m) && *m != s.kb.Model() {

@@ -140,6 +140,7 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 
 	h := m.GetHeader()
 	linkTraces(c, h.GetPrincipal(), d.events)
+	setAuthor(d.events, h)
 	w, err := g.appendEvents(grain.OriginOf(h), d.events)
 	if err != nil {
 		c.Reply(nil, err)

@@ -167,6 +167,7 @@ func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
 		r.GetWithoutOrigin() ||
 		r.GetWithWarnings() ||
 		r.GetReaderState() != granaryv1.ReaderState_READER_STATE_UNSPECIFIED ||
+		r.GetWithVerification() ||
 		len(r.GetSha256()) > 0
 }
 
@@ -179,6 +180,9 @@ func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document
 			return false
 		}
 		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 || !isInFolder(d) || !hasReaderState(r, d) {
+			return false
+		}
+		if r.GetWithVerification() && d.Verification == nil {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {

@@ -45,7 +45,8 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, wanted hitParts) *granary
 		MediaType:   d.Live.MediaType,
 		SourceUrl:   d.Link(),
 		Origin:      d.Origin,
-		Restricted:  d.Rule != "" || len(d.FolderRules()) > 0,
+		Restricted:  d.Rule != "" || len(d.FolderRules()) > 0 || d.InheritsRules(),
+		Verified:    d.IsVerified() && q.source.overlay == nil, // an earlier text may not have been
 	}
 	if q.request.GetContextBytes() > 0 {
 		out.ChunkCount = int32(d.Live.Chunks)

@@ -73,7 +73,7 @@ func (s *source) ruleInOverlay(was *kb.Document) *kb.AccessRule {
 
 // isVisible checks a hit's document against its current rule.
 func (s *source) isVisible(d *kb.Document) bool {
-	if d.MayExpose(s.access.Hidden) {
+	if d.MayExpose(s.access.Hidden) || d.IsSuspended() {
 		return false
 	}
 	if s.access.Reader == nil || s.overlay == nil {

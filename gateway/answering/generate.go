@@ -136,6 +136,7 @@ func statementOf(s answercheck.Statement, hits []*v1.Hit) *v1.AnswerStatement {
 			Rows:     s.RowsCiting(n),
 			Figure:   h.GetFigure(),
 			Time:     citedTime(h, s.Text),
+			Verified: h.GetVerified(),
 		})
 	}
 	return out

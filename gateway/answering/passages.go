@@ -95,6 +95,7 @@ func passageOf(h *v1.Hit, question string) answercheck.Passage {
 		p.ID = tools.ID(h)
 	}
 	p.IsFigure = h.GetFigure() != nil
+	p.IsVerified = h.GetVerified()
 	p.FromTool = h.GetDocument() == ""
 	return p
 }

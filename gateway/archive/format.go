@@ -35,6 +35,8 @@ const (
 	RestrictedVersion = 3
 	// FolderVersion is the same for a knowledge base whose folders have access rules.
 	FolderVersion = 4
+	// VerifiedVersion is the same for one with verified answers, which have the rules of their sources.
+	VerifiedVersion = 5
 )
 
 // PageSize is the maximum number of documents in one entry.
@@ -101,6 +103,8 @@ type Document struct {
 	Derived string `json:"derived,omitempty"`
 	// TokenGroups are the groups that Access denies and that were not in the directory, so only tokens name them.
 	TokenGroups []string `json:"token_groups,omitempty"`
+	// Verification marks a verified answer, in protobuf JSON. It names its sources by their ids.
+	Verification json.RawMessage `json:"verification,omitempty"`
 
 	// Informational; ignored on import.
 	Version    int64     `json:"version,omitempty"`

@@ -250,9 +250,9 @@ func (r *reader) header(h *tar.Header) error {
 		return invalidf("%s is not a valid JSON header", headerName)
 	}
 	if out.Format != Format ||
-		out.Version != Version && out.Version != RestrictedVersion && out.Version != FolderVersion {
-		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d, %d and %d",
-			out.Format, out.Version, Format, Version, RestrictedVersion, FolderVersion)
+		out.Version != Version && (out.Version < RestrictedVersion || out.Version > VerifiedVersion) {
+		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d and %d to %d",
+			out.Format, out.Version, Format, Version, RestrictedVersion, VerifiedVersion)
 	}
 	if r.id != "" && out.KnowledgeBase.ID != r.id {
 		return invalidf("directory %.80q contains a different knowledge base, %.80q", r.id, out.KnowledgeBase.ID)

@@ -117,6 +117,7 @@ func neighbourOf(hit *v1.Hit, c *v1.Chunk) *v1.Hit {
 		Origin:        hit.GetOrigin(),
 		DocumentTime:  hit.GetDocumentTime(),
 		Restricted:    hit.GetRestricted(),
+		Verified:      hit.GetVerified(),
 		ChunkCount:    hit.GetChunkCount(),
 
 		Chunk:    c.GetOrdinal(),

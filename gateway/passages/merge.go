@@ -51,6 +51,9 @@ func ReadingOrder(passages []*v1.Hit) []int {
 	for i, h := range slices.Backward(passages) {
 		order[i] = i
 		first[h.GetDocument()] = i
+		if h.GetVerified() { // these lead, in the order of their ranks
+			first[h.GetDocument()] -= len(passages)
+		}
 	}
 
 	slices.SortStableFunc(order, func(i, j int) int {

@@ -130,8 +130,12 @@ func passage(ctx context.Context, n int, hit *v1.Hit, query string) string {
 	return head + ", " + hitLink(ctx, hit) + "\n" + body + "\n"
 }
 
-// pageSuffix returns the page or the time of a hit as the end of a label, or "" if its format has neither.
+// pageSuffix returns the page or the time of a hit as the end of a label, or "" if its format has neither. A verified
+// answer has its mark there.
 func pageSuffix(hit *v1.Hit) string {
+	if hit.GetVerified() {
+		return ", a verified answer"
+	}
 	if t := hit.GetTime(); t != nil {
 		return ", " + citemarks.Clock(t.GetStartSeconds()) + " to " + citemarks.Clock(t.GetEndSeconds())
 	}

@@ -2,8 +2,10 @@ package transfer
 
 import (
 	"encoding/json"
+	"path"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/archive"
@@ -56,8 +58,20 @@ func toArchiveDocument(d *nodev1.ExportDocument) (archive.Document, error) {
 	if out.Access, err = message(spec.GetAccess()); err != nil {
 		return out, err
 	}
+	if out.Verification, err = message(portableVerification(doc.GetVerification())); err != nil {
+		return out, err
+	}
 	out.Chunking, err = message(spec.GetChunking())
 	return out, err
+}
+
+// portableVerification names the sources by their ids, because an import may give the knowledge base another name.
+func portableVerification(v *v1.Verification) *v1.Verification {
+	v = proto.CloneOf(v)
+	for _, source := range v.GetSources() {
+		source.Document, source.DisplayName = path.Base(source.GetDocument()), ""
+	}
+	return v
 }
 
 // specOf returns the spec with which an archive's document is added.
@@ -86,6 +100,13 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 		if protojson.Unmarshal(d.Access, spec.Access) != nil || len(spec.Access.GetAllow()) == 0 {
 			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
 				"Document %q in the archive has an invalid access rule.", d.ID)
+		}
+	}
+	if d.Verification != nil {
+		spec.Verification = &v1.Verification{}
+		if protojson.Unmarshal(d.Verification, spec.Verification) != nil {
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+				"Document %q in the archive has an invalid verification.", d.ID)
 		}
 	}
 	if len(d.TypedMetadata) > 0 {

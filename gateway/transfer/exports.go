@@ -254,6 +254,9 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 	if len(h.KnowledgeBase.FolderRules) > 0 {
 		h.Version = archive.FolderVersion
 	}
+	if first.GetHasVerifiedAnswers() {
+		h.Version = archive.VerifiedVersion
+	}
 	if h.KnowledgeBase.ExpireAfterIdle, err = message(k.GetExpireAfterIdle()); err != nil {
 		return h, err
 	}

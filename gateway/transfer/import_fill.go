@@ -38,8 +38,7 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 	}
 	uid := begun.GetKnowledgeBase().GetUid()
 	f := &filler{importer: im, uid: uid, hash: hash, inBatches: begun.GetImportInBatches()}
-	// ZIP and tar documents come last. Otherwise they could add their members first, without the members' own settings.
-	if err = f.addAll(false); err == nil && len(im.archives) > 0 {
+	if err = f.addAll(false); err == nil && len(im.last) > 0 {
 		err = f.addAll(true)
 	}
 	if err != nil {
@@ -68,8 +67,8 @@ type filler struct {
 	pendingKey string                // their idempotency key
 }
 
-// addAll adds either the ZIP and tar documents of the plan, or everything else.
-func (f *filler) addAll(archives bool) error {
+// addAll adds either the documents of the plan that come last, or everything else.
+func (f *filler) addAll(last bool) error {
 	r, _, err := f.Blobs.OpenBlob(f.ctx, caller.FromContext(f.ctx).Principal.Tenant, f.planID)
 	if err != nil {
 		return err
@@ -90,7 +89,7 @@ func (f *filler) addAll(archives bool) error {
 		if err := json.Unmarshal(text, &line); err != nil {
 			return err
 		}
-		if f.archives[line.ID] != archives {
+		if f.last[line.ID] != last {
 			continue
 		}
 		if err := f.addLine(line); err != nil {
@@ -101,7 +100,7 @@ func (f *filler) addAll(archives bool) error {
 
 func (f *filler) addLine(line planLine) error {
 	// Document ids have no colon, so the key of a group is never that of a single document.
-	key := fmt.Sprintf("import/%s/%d:%t", f.uid, line.Group, f.archives[line.ID])
+	key := fmt.Sprintf("import/%s/%d:%t", f.uid, line.Group, f.last[line.ID])
 	if key != f.pendingKey {
 		if err := f.sendPending(); err != nil {
 			return err

@@ -86,7 +86,7 @@ type importer struct {
 	nextCheck int64                        // size at which the quota is checked next
 	plan      storeapi.BlobWriter          // lines of documents to add
 	planID    string                       // its blob
-	archives  map[string]bool              // ids of the ZIP and tar documents that have members
+	last      map[string]bool              // see [importer.addLast]
 	small     smallSources                 // read, but not stored yet
 	groups    grouper
 	documents int64
@@ -323,6 +323,10 @@ func (im *importer) Document(d archive.Document) error {
 	if err := im.checkDeniedGroups(d.TokenGroups, spec.GetAccess()); err != nil {
 		return err
 	}
+	if d.Verification != nil && !im.Allows(kb.FeatureVerifiedAnswers) {
+		return kb.UpgradeUnfinished()
+	}
+
 	im.holders.importRule(spec.GetAccess())
 	im.documents++
 	if im.checked {
@@ -333,11 +337,12 @@ func (im *importer) Document(d archive.Document) error {
 		return err
 	}
 	if id := kb.ArchiveOf(d.Origin); id != "" {
-		if im.archives == nil {
-			im.archives = make(map[string]bool)
-		}
-		im.archives[id] = true
+		im.addLast(id)
 	}
+	if d.Verification != nil {
+		im.addLast(d.ID)
+	}
+
 	plan := planLine{ID: d.ID, Group: group, Spec: encoded, SHA256: d.SHA256, URL: d.URL, Derived: d.Derived}
 	if im.files[d.File] && d.File == d.ID {
 		plan.File = d.File
@@ -348,4 +353,13 @@ func (im *importer) Document(d archive.Document) error {
 	}
 	_, err = im.plan.Write(append(line, '\n'))
 	return err
+}
+
+// addLast postpones a document until the others are added. A verified answer needs its sources, and a ZIP or tar
+// document could otherwise add its members first, without their own settings.
+func (im *importer) addLast(id string) {
+	if im.last == nil {
+		im.last = make(map[string]bool)
+	}
+	im.last[id] = true
 }

@@ -22,8 +22,9 @@ type Passage struct {
 	Page     int       // counted from 1; 0 if the format has no pages
 	ID       string    // by which tools read on; may be empty
 
-	FromTool bool // it is a count or a list, and no piece of a document
-	IsFigure bool // it has a picture
+	FromTool   bool // it is a count or a list, and no piece of a document
+	IsFigure   bool // it has a picture
+	IsVerified bool // it is a verified answer
 
 	Position int // in the reading order of the prompt
 	// Continuation replaces Text, which may overlap the passage at the previous position, if the prompt has that one too.

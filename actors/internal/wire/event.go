@@ -91,6 +91,8 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 		setDetails(out, "site", e.Site, "source_url", e.Item.Link)
 	case *kb.DocumentTableDeclared:
 		setDocument(out, kbID, e.Document, 0, kb.StateNone)
+	case *kb.DocumentVerified:
+		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 	case *kb.DocumentDerived:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 	case *kb.DocumentCancelled:

@@ -40,4 +40,5 @@ export * from "./gen/granary/v1/table_pb.js";
 export * from "./gen/granary/v1/tenant_admin_pb.js";
 export * from "./gen/granary/v1/tenant_pb.js";
 export * from "./gen/granary/v1/usage_pb.js";
+export * from "./gen/granary/v1/verification_pb.js";
 export * from "./gen/granary/v1/webhook_pb.js";

@@ -22,6 +22,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/search"
 	"granary.dev/granary/cmd/internal/cli/sso"
 	"granary.dev/granary/cmd/internal/cli/tenant"
+	"granary.dev/granary/cmd/internal/cli/verified"
 	"granary.dev/granary/cmd/internal/cli/webhook"
 )
 
@@ -58,6 +59,7 @@ binary is both the server and its command-line client.`,
 		search.NewSQLCmd(a),
 		search.NewAskCmd(a),
 		search.NewFeedbackCmd(a),
+		verified.NewCmd(a),
 		access.NewLoginCmd(a),
 		access.NewLogoutCmd(a),
 		access.NewWhoamiCmd(a),
@@ -124,7 +126,7 @@ and API keys, and with an operator token those of tenants and nodes.`
 func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc folder file draft sync site connector watch"},
-		{"Search:", "search suggest facets ask sql tables table feedback mcp"},
+		{"Search:", "search suggest facets ask verified sql tables table feedback mcp"},
 		{"Authentication:", "login logout whoami account"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key sso llm webhook audit receipt user"},
 		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},

@@ -129,6 +129,9 @@ const ditto = "^"
 // passageBlock renders a passage with at most maxBytes of its text. The next line must begin with the mark.
 func passageBlock(mark string, number int, p answercheck.Passage, maxBytes int) string {
 	about := ""
+	if p.IsVerified {
+		about += ", a verified answer"
+	}
 	if p.IsFigure {
 		about += ", a figure"
 	}

@@ -97,6 +97,10 @@ const descriptionNote = "A line that begins with " + kb.DescriptionMark + "was w
 	"picture. It is not the document's own text and may be wrong, so trust the rest of the passage and its image " +
 	"more, and never present it as a quotation. "
 
+// verifiedNote precedes the reminder if a passage is a verified answer. A search also finds those to similar questions.
+const verifiedNote = `An editor has checked each passage whose number is followed by "a verified answer". ` +
+	"If it is about what the user asks, follow and cite it, even where other passages differ. Otherwise ignore it. "
+
 // Shares of the prompt.
 const (
 	historyShare = 4 // history gets 1/historyShare of the prompt
@@ -150,6 +154,9 @@ func (q Question) notes() (notes string) {
 	}
 	if slices.ContainsFunc(q.Passages, answercheck.Passage.HasDescription) {
 		notes += descriptionNote
+	}
+	if slices.ContainsFunc(q.Passages, func(p answercheck.Passage) bool { return p.IsVerified }) {
+		notes += verifiedNote
 	}
 	if len(q.Begun) > 0 {
 		notes += begunNote

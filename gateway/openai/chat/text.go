@@ -131,7 +131,11 @@ func (t *text) end(e *v1.AnswerEnd) string {
 
 // nameOf returns the display name of a hit's document.
 func nameOf(h *v1.Hit) string {
-	return cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), h.GetDocument())
+	name := cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), h.GetDocument())
+	if h.GetVerified() {
+		return "Verified answer: " + name
+	}
+	return name
 }
 
 // webAddress returns a URL that a browser can open and that is safe in Markdown, or "".

@@ -43,6 +43,7 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 				Figure:      h.GetFigure(),
 				Time:        h.GetTime(),
 				SourceUrl:   h.GetSourceUrl(),
+				Verified:    h.GetVerified(),
 			}
 		}
 	}

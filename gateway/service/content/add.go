@@ -113,6 +113,10 @@ func (s documents) newAddition(ctx context.Context, field string, spec *v1.Docum
 	if err := s.checkChunkListType(spec); err != nil {
 		return addition{}, err
 	}
+	if err := s.checkVerification(spec); err != nil {
+		return addition{}, err
+	}
+
 	a := addition{owner: owner, spec: spec, key: spec.GetRequestId()}
 	spec.KnowledgeBase, spec.RequestId = full, ""
 	h, err := caller.NewHeader(ctx, a.key)
@@ -121,6 +125,15 @@ func (s documents) newAddition(ctx context.Context, field string, spec *v1.Docum
 	}
 	a.keyed = h.GetIdempotencyKey() != ""
 	return a, nil
+}
+
+// checkVerification refuses a verified answer while a node of the previous release may store it without the
+// restrictions of its sources.
+func (s documents) checkVerification(spec *v1.DocumentSpec) error {
+	if spec.GetVerification() != nil && !s.Allows(kb.FeatureVerifiedAnswers) {
+		return kb.UpgradeUnfinished()
+	}
+	return nil
 }
 
 // add stores body as a blob and offers it to the knowledge base.

@@ -33,6 +33,9 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 	if req.GetReaderState() != v1.ReaderState_READER_STATE_UNSPECIFIED && !s.Allows(kb.FeatureRereads) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	if req.GetWithVerification() && !s.Allows(kb.FeatureVerifiedAnswers) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	if req.GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
 		return nil, kb.UpgradeUnfinished()
 	}

@@ -58,6 +58,10 @@ type uploadBatch struct {
 
 // admit checks an upload and adds it to the call.
 func (b *uploadBatch) admit(upload *v1.DocumentUpload, result *v1.UploadResult) error {
+	if err := b.checkVerification(upload.GetSpec()); err != nil {
+		return err
+	}
+
 	parent := rpc.KnowledgeBasesPrefix + b.owner
 	if spec := upload.GetSpec(); spec != nil {
 		if named := spec.GetKnowledgeBase(); named != "" && named != parent && named != b.owner {

@@ -53,7 +53,9 @@ type accessState struct {
 	pending map[*AccessRule]stageCounts // documents that are not fully indexed, by [Document.Access]
 	erased  []erasedDocument            // oldest first; only appended to and resliced, so snapshots may share it
 	horizon int64                       // erasures up to this revision are no longer in erased
-	served  int                         // documents with [Guards.Served]
+	served  int                         // documents whose rule reads [Reader.Filter]
+
+	suspended int // see [Document.IsSuspended]
 
 	replaced   map[string][]replacedVersion // by hash
 	lastChange ruleChange
@@ -153,8 +155,11 @@ func (ac *Access) count(d *Document, by int) {
 	for _, g := range d.guards().all() {
 		a.count(g.rule, g.Current, by)
 	}
-	if d.guards().Served != nil {
+	if d.guards().Served != nil || d.inherited != nil {
 		a.served += by
+	}
+	if d.inherited != nil && d.inherited.editorsOnly {
+		a.suspended += by
 	}
 	if stage, rule := d.PendingStage(), d.Access(); stage != PendingNone && rule != nil {
 		stages := a.pending[rule]

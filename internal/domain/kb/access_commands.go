@@ -211,6 +211,10 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		a.Updated = a.Exists
 	}
 	a.Events = append(imported, a.Events...)
+
+	if r.Verification != nil {
+		return k.verify(r, a)
+	}
 	return a, nil
 }
 

@@ -70,7 +70,9 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 		rules[0].Rule = rules[0].rule.ID
 	}
 	was := d.guards()
-	if d.Guards = nil; len(rules)+len(was.Folders) == 0 && served == nil && len(was.Replaced) == 0 && !was.OwnRule {
+	isEmpty := len(rules)+len(was.Folders)+len(was.Replaced) == 0 && served == nil && !was.OwnRule
+	if isEmpty && d.inherited == nil {
+		d.Guards = nil
 		return
 	}
 	d.Guards = &Guards{Rules: rules, Folders: was.Folders, Served: served, Replaced: was.Replaced, OwnRule: was.OwnRule}
@@ -85,7 +87,12 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 			Types:    served.Types,
 		}
 	}
-	if len(c.rules) > 0 || served != nil {
+	if d.inherited != nil {
+		c.rules = append(c.rules, d.inherited.rules...)
+		c.sources, c.editorsOnly = d.inherited.sources, d.inherited.editorsOnly
+	}
+
+	if len(c.rules)+len(c.sources) > 0 || served != nil || c.editorsOnly {
 		c.rules = append(c.rules, d.newestAccess())
 		d.Guards.effective = &AccessRule{combined: c}
 	}
@@ -129,12 +136,15 @@ func (d *Document) SourceAccess() *AccessRule {
 	if d.Refetch { // the source is still that of the previous version
 		return d.Access()
 	}
+	if earlier := d.earlierSourceRules(); earlier != nil {
+		return &AccessRule{combined: &combinedRule{rules: append(earlier, d.newestAccess())}}
+	}
 	return d.newestAccess()
 }
 
 // earlierRules returns the rules that the document had when a version, or any later one, was replaced.
 func (d *Document) earlierRules(version int64) []*AccessRule {
-	if d.isPrivateVersion(version) {
+	if d.isPrivateVersion(version) || d.predatesSources(version) {
 		return []*AccessRule{nobodyRule()}
 	}
 	return guardRules(d.guards().all(), func(g Guard) bool { return version <= g.Version })

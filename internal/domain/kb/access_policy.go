@@ -62,7 +62,7 @@ func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
 		return rule == nil || r.Passes(p.Resolve(rule))
 	}
 	c := rule.combined
-	return (c.served == nil || r.Filter == nil || r.Filter(c.served)) &&
+	return c.matches(r) && (r.MayReview || !c.editorsOnly) &&
 		!slices.ContainsFunc(c.rules, func(part *AccessRule) bool { return !p.Allows(r, part) })
 }
 

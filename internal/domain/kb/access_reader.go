@@ -21,6 +21,8 @@ type Reader struct {
 	GroupsIncomplete bool
 	// Public marks the holder of a public key, who passes no rule. In a source system, "everyone" means the organization.
 	Public bool
+	// MayReview marks an editor, who also sees suspended answers. See [Document.IsSuspended].
+	MayReview bool
 	// Filter reports whether a document matches the filter of the reader's scoped token. It is nil without one.
 	// Rules use it only for metadata that the index does not have. FilterText identifies it in cache keys.
 	Filter     func(*Document) bool
@@ -46,6 +48,11 @@ func NewReader(principals []string, deniedAs ...string) Reader {
 
 // CacheKey is equal for readers that see the same documents under any rules.
 func (r *Reader) CacheKey() string {
+	if r.MayReview {
+		viewer := *r
+		viewer.MayReview = false
+		return "+" + viewer.CacheKey()
+	}
 	if r.Public {
 		return "!" + r.FilterText
 	}

@@ -52,6 +52,22 @@ type AccessRule struct {
 type combinedRule struct {
 	rules  []*AccessRule // may contain nil
 	served *Document     // if not nil, it must match [Reader.Filter]
+
+	sources     []*Document // of a verified answer, which must all match [Reader.Filter]
+	editorsOnly bool        // see [Document.IsSuspended]
+}
+
+// matches reports whether the documents that the rule depends on match a reader's filter.
+func (c *combinedRule) matches(r *Reader) bool {
+	if r.Filter == nil {
+		return true
+	}
+
+	isOutside := func(d *Document) bool {
+		held := d.guards().effective
+		return !r.Filter(d) || held != nil && !held.combined.matches(r)
+	}
+	return (c.served == nil || r.Filter(c.served)) && !slices.ContainsFunc(c.sources, isOutside)
 }
 
 // nobodyRule returns an inline rule that nobody passes.

@@ -61,6 +61,13 @@ func (ac *Access) Widening(events []Event) (w Widening) {
 				w.Documents = append(w.Documents, d.ID)
 				w.Public = w.Public || after == nil
 			}
+		case *DocumentVerified:
+			if d := ac.docs.get(e.ID); d != nil && d.InheritsRules() {
+				if before, after := ac.reviewedAccess(d, e); widens(before, after) {
+					w.Documents = append(w.Documents, d.ID)
+					w.Public = w.Public || after == nil
+				}
+			}
 		case *FolderRuleSet:
 			// The rule may also cover folders of the same name elsewhere, for which only that of the root remains.
 			after := cmp.Or(e.Access, policy.withFolderRule(e).FolderRule(RootFolder))

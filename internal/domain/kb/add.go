@@ -44,6 +44,8 @@ type AddRequest struct {
 	Format int
 	// Access is the document's access rule. nil keeps the rule of an existing document.
 	Access *AccessRule
+	// Verification makes the document a verified answer, or reviews it.
+	Verification *Verification
 
 	replaceMetadata bool   // even if Metadata is empty
 	replaceDate     bool   // even if Date is zero

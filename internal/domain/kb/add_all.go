@@ -95,6 +95,7 @@ type dryRun struct {
 type dryRunStep struct{ before, after *Document }
 
 func (k *KB) beginDryRun() *dryRun {
+	k.verified.isDryRun = true
 	return &dryRun{
 		k:        k,
 		revision: k.revision,
@@ -149,6 +150,7 @@ func (t *dryRun) rollBack() {
 	}
 	t.k.revision, t.k.Versions.retention, t.k.changed = t.revision, t.versions, t.changed
 	t.k.initialLoad = t.load
+	t.k.verified.isDryRun = false
 	if t.k.Access.state != nil {
 		t.k.Access.state.policy, t.k.Access.state.lastChange = t.policy, ruleChange{}
 	}

@@ -31,6 +31,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.edit(seq, at, e.ID, func(old, d *Document) { k.Access.applySynced(old, d, e, seq) })
 	case *DocumentDerived:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.setDerived(e.Derived) })
+	case *DocumentVerified:
+		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Verification = new(e.Verification) })
 	case *DocumentTableDeclared:
 		return k.edit(seq, at, e.Document, func(_, _ *Document) { k.Tables.apply(TableDeclaration(*e)) })
 	case *DocumentStarted:
@@ -251,6 +253,7 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 	d.settleGuards()
 	k.Versions.retainPrevious(old, d, seq, at)
 	if to == StateDeleting {
+		k.Access.dropVerification(d)
 		d.redact()
 	}
 	k.place(old, d)
@@ -293,6 +296,7 @@ func (k *KB) put(old, now *Document) {
 	}
 	k.Versions.account(old, now)
 	k.Access.account(old, now)
+	k.verified.account(old, now)
 }
 
 // applyVersionsExpired visits only the documents that have previous versions.

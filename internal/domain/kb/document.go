@@ -206,6 +206,9 @@ type Document struct {
 	Reread      Reread                   `json:"reread,omitzero"`
 	access      *AccessRule              // the rule with the id Rule
 	bound       *AccessRule              // access under the rules of its folders; nil if those have none
+
+	Verification *Verification `json:"verification,omitempty"` // set for a verified answer
+	inherited    *combinedRule // from the sources of a verified answer
 }
 
 // Trace is the trace context for the processing of a version.

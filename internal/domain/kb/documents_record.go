@@ -66,7 +66,8 @@ func (t *Content) individual(c *recordCoder, like *Content) {
 // isPackable is false for a document that is about to change, or has parts that are known by their address.
 // It accepts nil.
 func (d *Document) isPackable() bool {
-	return d != nil && d.State.Terminal() && d.Past == nil && d.Guards == nil && d.Derived == nil
+	return d != nil && d.State.Terminal() && d.Past == nil && d.Guards == nil && d.Derived == nil &&
+		d.Verification == nil
 }
 
 // appendRecord appends the document's record.

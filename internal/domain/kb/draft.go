@@ -66,6 +66,10 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
+	if r.Verification != nil {
+		return nil, apierror.InvalidField("spec.verification", "cannot be part of a draft; use CreateDocument")
+	}
+
 	s := &DraftSource{
 		Document:    r.ID,
 		Origin:      r.Origin,

@@ -241,6 +241,8 @@ func Subject(e Event) string {
 		return e.ID
 	case *DocumentTableDeclared:
 		return e.Document
+	case *DocumentVerified:
+		return e.ID
 	case *DocumentDerived:
 		return e.ID
 	}
@@ -256,6 +258,7 @@ func Events() []Event {
 		&FolderRuleSet{},
 		&DocumentSynced{},
 		&DocumentDerived{},
+		&DocumentVerified{},
 		&DocumentTableDeclared{},
 		&TableDeclared{},
 		&TableRead{},

@@ -75,6 +75,7 @@ const (
 	FeatureRereads
 
 	FeatureUnverifiedEmail
+	FeatureVerifiedAnswers
 	FeatureSCIMRole
 	FeatureHandovers
 
@@ -167,6 +168,7 @@ var features = [featureCount]struct {
 	FeatureRereads:       {FormatEighth, "counting and reprocessing outdated documents"},
 
 	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
+	FeatureVerifiedAnswers: {FormatEighth, "verified answers"},
 	FeatureSCIMRole:        {FormatEighth, "API keys with the role `scim`"},
 	FeatureHandovers: {
 		FormatEighth,

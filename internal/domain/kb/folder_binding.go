@@ -156,6 +156,7 @@ func (k *KB) applyFolderRule(seq int64, e *FolderRuleSet) {
 	a.policy.Revision = seq
 	a.rebindings++
 	k.bindAll(e.Folder)
+	k.bindAllSources()
 }
 
 // bindAll updates the bound rules of the documents that a folder covers. It runs on the mailbox, so it decodes few of

@@ -31,6 +31,7 @@ type KB struct {
 	Versions    Versions
 	Evaluation  Evaluation
 	Tables      Tables
+	verified    verifiedAnswers
 
 	uid           string
 	name          string
@@ -233,6 +234,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 	if err != nil {
 		return fmt.Errorf("kb: apply event %d (%s): %w", seq, e.Type(), err)
 	}
+	k.followSources()
 	k.trackInitialLoad(at)
 	k.Evaluation.countRemarks(e)
 	k.revision = seq

@@ -50,6 +50,8 @@ func Redact(e Event) {
 		}
 	case *DocumentTableDeclared:
 		*e = DocumentTableDeclared{Document: e.Document}
+	case *DocumentVerified:
+		e.Verification = Verification{Sources: e.Sources}
 	case *DocumentSynced:
 		e.Item = e.Item.redacted()
 	}

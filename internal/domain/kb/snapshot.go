@@ -175,6 +175,9 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	if err == nil && k.Access.hasFolderRules() {
 		k.bindAll(RootFolder)
 	}
+	if err == nil {
+		k.restoreVerified()
+	}
 	return k, err
 }
 

@@ -100,6 +100,7 @@ func (im image) pack() ([]byte, error) {
 	for _, d := range docs {
 		rest, w.out = *d, w.out[:0]
 		rest.access, rest.bound = nil, nil // restored from Rule and the rules of folders
+		rest.inherited = nil
 		dates := rest.takeDates()
 		rest.common(&w)
 		dates.write(&w)

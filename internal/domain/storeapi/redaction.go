@@ -15,7 +15,7 @@ func IsRedactable(eventType string) bool {
 	switch eventType {
 	case "document.added", "document.updated", "document.synced", "document.fetched", "document.unchanged",
 		"document.chunked", "document.indexed", "document.built", "document.retried", "document.failed",
-		"document.table_declared", "tenant.file_added":
+		"document.table_declared", "document.verified", "tenant.file_added":
 		return true
 	}
 	return false

@@ -253,7 +253,9 @@ func hitLocation(h *granaryv1.Hit) []string {
 		return []string{output.OneLine(first)}
 	}
 	var parts []string
-	if len(h.GetHeadings()) > 0 {
+	if h.GetVerified() { // its heading would repeat its name
+		parts = append(parts, "verified answer")
+	} else if len(h.GetHeadings()) > 0 {
 		parts = append(parts, output.OneLine(strings.Join(h.GetHeadings(), " › ")))
 	}
 	if h.GetPage() > 0 {

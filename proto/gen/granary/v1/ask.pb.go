@@ -685,7 +685,9 @@ type Citation struct {
 	Figure *Figure `protobuf:"bytes,500,opt,name=figure,proto3" json:"figure,omitempty"`
 	// Set for recordings and subtitles: the part of the passage that is closest to the statement in
 	// wording, or else all of it.
-	Time          *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
+	Time *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
+	// The cited document is a verified answer.
+	Verified      bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -781,6 +783,13 @@ func (x *Citation) GetTime() *TimeRange {
 		return x.Time
 	}
 	return nil
+}
+
+func (x *Citation) GetVerified() bool {
+	if x != nil {
+		return x.Verified
+	}
+	return false
 }
 
 type AnswerEnd struct {
@@ -1304,7 +1313,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"unanswered\x18\x04 \x01(\bR\n" +
 	"unanswered\x120\n" +
-	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\xfb\x01\n" +
+	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\x97\x02\n" +
 	"\bCitation\x12\x10\n" +
 	"\x03hit\x18\x01 \x01(\x05R\x03hit\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\tR\bdocument\x12\x18\n" +
@@ -1314,7 +1323,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04page\x18\x06 \x01(\x05R\x04page\x12\x12\n" +
 	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
-	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xaf\x03\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\x12\x1a\n" +
+	"\bverified\x18F \x01(\bR\bverified\"\xaf\x03\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +

@@ -162,6 +162,8 @@ class Citation(Message):
     # Set for recordings and subtitles: the part of the passage that is closest to the statement in
     # wording, or else all of it.
     time: TimeRange | None = None
+    # The cited document is a verified answer.
+    verified: bool = False
 
 
 class AnswerEnd(Message):

@@ -12,6 +12,7 @@ from .config import ChunkingConfig
 from .media import Figure, Link, TimeRange
 from .order import ListOrder
 from .table import TableReading
+from .verification import Verification
 
 
 class DocumentState(Enum):
@@ -257,6 +258,8 @@ class Document(Identified, Message):
     # set, a date in the display name, the file's properties, a date in the title, and a URL's
     # Last-Modified header. Unset if there is none.
     document_time: datetime.datetime | None = None
+    # Set for a verified answer. Public keys and scoped tokens get neither its author nor its sources.
+    verification: Verification | None = None
 
 
 class DocumentSpec(Message):
@@ -297,6 +300,9 @@ class DocumentSpec(Message):
     # The document's own date, such as when it was published or last modified at its source. If
     # unset, identical content keeps the date that was set, and changed content loses it.
     document_time: datetime.datetime | None = None
+    # Makes a new document a verified answer, or reviews an existing one. It must be uploaded Markdown
+    # or plain text.
+    verification: Verification | None = None
 
 
 class CreateDocumentRequest(Message):
@@ -687,6 +693,8 @@ class ListDocumentsRequest(Message):
     # optionally followed by " desc". Documents without a value come last. Cannot be combined with
     # order or after.
     order_by: str = ""
+    # Lists only verified answers.
+    with_verification: bool = False
 
 
 class ListDocumentsResponse(Message):

@@ -132,6 +132,9 @@ class KnowledgeBase(Message):
     config: Config | None = None
     # The effective settings and the layer that each comes from. Output only.
     effective_config: EffectiveConfig | None = None
+    # Output only. The settings that apply where config has none: those of the tenant, or else the
+    # built-in ones. It leaves out the assistant and the fields of records.
+    default_config: Config | None = None
     # Number of documents by state, for example {"READY": 12}. Output only.
     document_counts: dict[str, int] = {}
     # Number of searchable chunks. Output only.

@@ -355,6 +355,8 @@ class Hit(Cited, Message):
     figure: Figure | None = None
     # Set for recordings and subtitles: when the text is spoken.
     time: TimeRange | None = None
+    # The document is a verified answer, and neither it nor its sources have changed since.
+    verified: bool = False
 
 
 class Section(Message):

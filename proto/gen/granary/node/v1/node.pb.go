@@ -2527,9 +2527,11 @@ type ExportPage struct {
 	// On the first page: some exported documents have access rules.
 	HasAccessRules bool `protobuf:"varint,50,opt,name=has_access_rules,json=hasAccessRules,proto3" json:"has_access_rules,omitempty"`
 	// On the first page, for a caller who sees all documents.
-	FolderRules   []*v1.FolderRule `protobuf:"bytes,51,rep,name=folder_rules,json=folderRules,proto3" json:"folder_rules,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FolderRules []*v1.FolderRule `protobuf:"bytes,51,rep,name=folder_rules,json=folderRules,proto3" json:"folder_rules,omitempty"`
+	// On the first page: some exported documents are verified answers.
+	HasVerifiedAnswers bool `protobuf:"varint,70,opt,name=has_verified_answers,json=hasVerifiedAnswers,proto3" json:"has_verified_answers,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ExportPage) Reset() {
@@ -2609,6 +2611,13 @@ func (x *ExportPage) GetFolderRules() []*v1.FolderRule {
 		return x.FolderRules
 	}
 	return nil
+}
+
+func (x *ExportPage) GetHasVerifiedAnswers() bool {
+	if x != nil {
+		return x.HasVerifiedAnswers
+	}
+	return false
 }
 
 // A document as an archive has it.
@@ -13985,7 +13994,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x03R\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12\x10\n" +
-	"\x03end\x18\x04 \x01(\bR\x03end\"\xba\x02\n" +
+	"\x03end\x18\x04 \x01(\bR\x03end\"\xec\x02\n" +
 	"\n" +
 	"ExportPage\x12\x16\n" +
 	"\x06export\x18\x01 \x01(\tR\x06export\x12\x1a\n" +
@@ -13994,7 +14003,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tdocuments\x18\x04 \x03(\v2\x1f.granary.node.v1.ExportDocumentR\tdocuments\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\bR\x04last\x12(\n" +
 	"\x10has_access_rules\x182 \x01(\bR\x0ehasAccessRules\x129\n" +
-	"\ffolder_rules\x183 \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\xcf\x01\n" +
+	"\ffolder_rules\x183 \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\x120\n" +
+	"\x14has_verified_answers\x18F \x01(\bR\x12hasVerifiedAnswers\"\xcf\x01\n" +
 	"\x0eExportDocument\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecR\x04spec\x122\n" +
 	"\x06source\x18\x02 \x01(\v2\x1a.granary.node.v1.SourceRefR\x06source\x120\n" +
