@@ -106,7 +106,7 @@ test("M6: the box searches and answers from more knowledge bases than one call c
   await button(page, "Search").click();
   const best = page.getByRole("article", { name: "Result 1", exact: true });
   await expect(best).toContainText("IT help");
-  await best.getByRole("button", { name: "laptops.md" }).click();
+  await best.getByRole("button", { name: "Laptops" }).click();
   await expect(page.getByRole("complementary").locator("mark").last()).toContainText(laptops);
 
   await button(page, "Ask").click();

@@ -68,7 +68,7 @@ test("K8: a viewer plays a citation of a recording from its time", async ({ page
 
   await page.getByLabel("Question", { exact: true }).fill("When is the sluice gate greased?");
   await page.keyboard.press("Enter");
-  await expect(page.getByRole("group", { name: "Citations" })).toContainText("meeting.wav, 0:41–0:48");
+  await expect(page.getByRole("group", { name: "Citations" })).toContainText(/meeting.wav.*0:41–0:48/);
 
   await button(page, "Citation 1: meeting.wav").click();
   await button(page, "Play from 0:41").click();

@@ -1,3 +1,5 @@
+import { isPlain } from "./excerpt";
+import { renderMarkdown } from "./markdown";
 import { unmarked } from "./marks";
 
 /** The fields of a hit that say where it is from. */
@@ -6,6 +8,14 @@ export interface Source {
   displayName?: string;
   title?: string;
   headings?: string[];
+  mediaType?: string;
+}
+
+/** Removes the links, emphasis and anchor that the heading of a Markdown file may have. */
+function plainHeading(heading: string, mediaType?: string): string {
+  if (mediaType !== "text/markdown") return heading;
+  const bare = heading.replace(/\{:? ?#[\w.:-]+ ?\}$|<a (?:name|id)=[^<>]*>|<\/a>/g, "");
+  return renderMarkdown(`# ${bare}`).textContent.trim() || heading;
 }
 
 export function nameOf({ displayName, title, document }: Source): string {
@@ -14,11 +24,14 @@ export function nameOf({ displayName, title, document }: Source): string {
 
 /** The name for end users, who know titles better than file names. Some programs give every file a placeholder title. */
 export function titleOf(source: Source): string {
-  return source.title && !/^untitled\b/i.test(source.title) ? source.title : nameOf(source);
+  return source.title && !/^untitled\b/i.test(source.title)
+    ? plainHeading(source.title, source.mediaType)
+    : nameOf(source);
 }
 
 /** The headings above a passage, without those that repeat the name that is shown or each other. */
-export function trailOf({ headings = [] }: Source, name: string): string {
+export function trailOf(source: Source, name: string): string {
+  const headings = (source.headings ?? []).map((heading) => plainHeading(heading, source.mediaType));
   return headings.filter((heading, i) => heading !== (headings[i - 1] ?? name)).join(" › ");
 }
 
@@ -31,4 +44,13 @@ export function withoutHeadings(text: string, headings: string[] = []): string {
   const bare = (line: string): string => line.replace(/^#{1,6} +/, "");
   const first = lines.findIndex((line) => line.trim() && !headings.includes(unmarked(bare(line)).trim()));
   return lines.slice(Math.max(0, first)).join("\n");
+}
+
+const openingLength = 80;
+
+/** The first words of a passage, without markup. */
+export function openingOf({ text, headings, mediaType }: Source & { text: string }): string {
+  const body = withoutHeadings(text, headings);
+  const characters = [...(isPlain(mediaType) ? body : renderMarkdown(body).textContent).replace(/\s+/g, " ").trim()];
+  return characters.slice(0, openingLength).join("") + (characters.length > openingLength ? "…" : "");
 }

@@ -1,4 +1,4 @@
-import type { Duration } from "@bufbuild/protobuf/wkt";
+import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 
 /** The last part of a name such as knowledgeBases/handbook. */
 export function idOf(name: string): string {
@@ -45,4 +45,11 @@ export function shellQuoted(text: string): string {
 
 function short(n: number): string {
   return n.toLocaleString("en", { maximumFractionDigits: n < 1 ? 2 : n < 100 ? 1 : 0 });
+}
+
+/** Formats the day of a time, or returns "". Midnight UTC stands for a date without a time, which is the same everywhere. */
+export function formatDate(time?: Timestamp): string {
+  if (!time) return "";
+  const timeZone = time.seconds % 86_400n === 0n ? "UTC" : undefined;
+  return new Date(Number(time.seconds) * 1000).toLocaleDateString("en", { dateStyle: "medium", timeZone });
 }

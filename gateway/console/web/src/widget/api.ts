@@ -13,6 +13,7 @@ export interface Hit extends Source, Matched {
   page?: number;
   mediaType?: string;
   sourceUrl?: string;
+  verified?: boolean;
   origin?: string;
   score?: number;
   figure?: { id: string; descriptionStart?: number };

@@ -28,6 +28,7 @@ export const defaultLabels = {
   writing: "Writing the answer",
   source: "Citation",
   sources: "Citations",
+  verified: "Verified answer",
   closestSources: "Closest passages",
   ...warnings,
   waiting: "Waiting for other answers. Your place in the queue:",

@@ -160,7 +160,9 @@ export class Turn {
   private source(hit: Hit, number: number): HTMLElement {
     const name = titleOf(hit);
     const { labels } = this.context;
-    const place = [trailOf(hit, name), placeOf(labels, hit)].filter(Boolean).join(" · ");
+    const place = [hit.verified && labels.verified, trailOf(hit, name), placeOf(labels, hit)]
+      .filter(Boolean)
+      .join(" · ");
     const text = element("span", {}, element("b", { dir: "auto" }, name), element("small", { dir: "auto" }, place));
     const badge = number > 0 && element("span", { className: "citation" }, String(number));
     const row = opener(this.context, hit, "source", fileIcon(hit.mediaType), text, badge);

@@ -139,6 +139,7 @@ function SearchForm({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
             {sides.map((side) => (
               <SettingsFields
                 key={side}
+                kb={kb}
                 side={side}
                 named={sides.length > 1}
                 values={shown}

@@ -12,6 +12,7 @@ import { Figure } from "../../ui/Figure";
 import { FileIcon } from "../../ui/FileIcon";
 import { Restricted } from "../../ui/Restricted";
 import { documentPath } from "../../ui/urlParams";
+import { Verified } from "../../ui/Verified";
 
 /** Lists hits with their citations. `below` renders extra content in the last line of each. */
 export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => ReactNode }): ReactNode {
@@ -29,6 +30,7 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
               {placeOf(hit)}
             </Anchor>
             {hit.restricted && <Restricted />}
+            {hit.verified && <Verified />}
             {/^https?:\/\//.test(hit.sourceUrl) && (
               <Anchor href={hit.sourceUrl} target="_blank" rel="noreferrer" size="xs" ml="sm" underline="always">
                 Open in source

@@ -1,10 +1,13 @@
 import { Fieldset, Group, NativeSelect, TextInput } from "@mantine/core";
+import { Fusion, SearchMode } from "@v1/config_pb";
 import type { ReactNode } from "react";
+import { defaultLabel, useSearchDefaults, withDefault } from "../../ui/defaults";
 import type { ParamChanges } from "../../ui/urlParams";
 import { ScopeFields } from "./ScopeFields";
 import type { Side } from "./settings";
 
 interface Props {
+  kb: string;
   side: Side;
   named: boolean;
   values: URLSearchParams;
@@ -12,16 +15,21 @@ interface Props {
   onChoose(changes: ParamChanges): void;
 }
 
-const unset = { value: "", label: "Default" };
 const modes = [
-  unset,
   { value: "hybrid", label: "Hybrid" },
   { value: "vector", label: "Semantic" },
   { value: "keyword", label: "Keyword" },
 ];
-const fusions = [unset, { value: "convex", label: "Weighted score" }, { value: "rank", label: "Reciprocal rank" }];
+const fusions = [
+  { value: "convex", label: "Weighted score" },
+  { value: "rank", label: "Reciprocal rank" },
+];
 
-export function SettingsFields({ side, named, values, onType, onChoose }: Props): ReactNode {
+export function SettingsFields({ kb, side, named, values, onType, onChoose }: Props): ReactNode {
+  const defaults = useSearchDefaults(kb);
+  const defaultMode = defaults?.mode && SearchMode[defaults.mode].toLowerCase();
+  const defaultFusion = defaults?.fusion && (defaults.fusion === Fusion.CONVEX ? "convex" : "rank");
+
   const field = (name: string, tell = onType) => ({
     size: "xs",
     flex: "1 1 115px",
@@ -31,18 +39,30 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
   return (
     <Fieldset legend={named && (side ? "Settings B" : "Settings A")} variant={named ? "default" : "unstyled"}>
       <Group gap="xs">
-        <NativeSelect label="Mode" data={modes} {...field("mode", onChoose)} />
-        <NativeSelect label="Fusion" data={fusions} {...field("fusion", onChoose)} />
+        <NativeSelect label="Mode" data={withDefault(modes, defaultMode)} {...field("mode", onChoose)} />
+        <NativeSelect
+          label="Fusion"
+          data={withDefault(fusions, defaultFusion)}
+          {...field("fusion", onChoose)}
+          miw={180}
+        />
         <TextInput
           label="Keyword weight"
           type="number"
           min={0}
           max={1}
           step="any"
-          placeholder="0 to 1"
+          placeholder={defaultLabel(defaults?.keywordWeight ?? "by query")}
           {...field("weight")}
         />
-        <TextInput label="Max hits" type="number" min={1} max={100} placeholder="1 to 100" {...field("hits")} />
+        <TextInput
+          label="Max hits"
+          type="number"
+          min={1}
+          max={100}
+          placeholder={defaultLabel(defaults?.topN)}
+          {...field("hits")}
+        />
         <TextInput
           label="As of revision"
           type="number"

@@ -1,20 +1,19 @@
 import { Button, Group, Loader, Stack, Text } from "@mantine/core";
 import { AnswerOutcome } from "@v1/ask_pb";
 import type { Hit } from "@v1/search_pb";
-import { Fragment, type ReactNode, useLayoutEffect, useRef } from "react";
+import { type ReactNode, useLayoutEffect, useRef } from "react";
 import { serverUrl } from "../../api/connection";
 import { citedHits, citedTime, copyOf, renderAnswer } from "../../text/answer";
 import { element } from "../../text/dom";
 import { renderMarkdown } from "../../text/markdown";
-import { nameOf, trailOf } from "../../text/passage";
+import { nameOf } from "../../text/passage";
 import type { TimeRange } from "../../text/time";
 import { CopyButton } from "../../ui/Copyable";
-import { FileIcon } from "../../ui/FileIcon";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
-import { HitFigure, placeOf } from "../ask/HitList";
-import { citationOf, citedDocument } from "./CitationPane";
+import { citationOf } from "./CitationPane";
 import { type Editing, Question } from "./Question";
+import { Sources } from "./Sources";
 import { TurnFeedback } from "./TurnFeedback";
 import { caveatOf, type Turn } from "./turn";
 
@@ -120,59 +119,4 @@ function Refusal({ text }: { text: string }): ReactNode {
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => box.current?.replaceChildren(renderMarkdown(text)), [text]);
   return <div ref={box} />;
-}
-
-interface SourcesProps {
-  hits: Hit[];
-  title: string;
-  /** Returns the time at which the answer cites a hit. */
-  timeOf(hit: Hit): TimeRange | undefined;
-}
-
-function Sources({ hits, title, timeOf }: SourcesProps): ReactNode {
-  const [address, go] = useUrlParams();
-  return (
-    <Stack gap={4} role="group" aria-label={title}>
-      <Text size="xs" fw={600} c="dimmed">
-        {title}
-      </Text>
-      {hits.map((hit, i) => {
-        if (!hit.document) {
-          // A count or a list that the server made for the answer.
-          return (
-            <details key={String(i)}>
-              <summary>
-                <span className="citation">{i + 1}</span>
-                {hit.displayName}
-              </summary>
-              <Text size="sm" className="written">
-                {hit.text}
-              </Text>
-            </details>
-          );
-        }
-        const place = citationOf(hit, timeOf(hit));
-        const open =
-          citedDocument(address, String(place.kb)) === hit.document && address.get("from") === String(place.from);
-        return (
-          <Fragment key={String(i)}>
-            <button type="button" className="chat-source" aria-current={open} onClick={() => go(place)}>
-              <span className="citation">{i + 1}</span>
-              <FileIcon mediaType={hit.mediaType} />
-              <span>
-                <b>{nameOf(hit)}</b>
-                {placeOf(hit, timeOf(hit))} <small>{trailOf(hit, nameOf(hit))}</small>
-              </span>
-            </button>
-            {!!hit.figure?.descriptionStart && (
-              <Text size="xs" c="dimmed">
-                This source includes an AI-generated description of the figure.
-              </Text>
-            )}
-            <HitFigure hit={hit} />
-          </Fragment>
-        );
-      })}
-    </Stack>
-  );
 }

@@ -1,18 +1,22 @@
 import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
-import { DocumentService } from "@v1/document_pb";
+import { useMutation } from "@tanstack/react-query";
+import { type Document, DocumentService } from "@v1/document_pb";
 import type { Hit } from "@v1/search_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { useIsReader } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
-import { isPhone } from "../../text/dom";
+import { isPhone, webAddress } from "../../text/dom";
+import { titleOf } from "../../text/passage";
 import type { TimeRange } from "../../text/time";
-import { idOf, kbOf } from "../../ui/format";
-import { QueryResult } from "../../ui/QueryResult";
+import { formatDate, idOf, kbOf } from "../../ui/format";
+import { ErrorAlert, QueryResult } from "../../ui/QueryResult";
 import { documentPath, type ParamChanges, useUrlParams } from "../../ui/urlParams";
 import { Content, opensAsPages } from "../document/Content";
 import "../document/document.css";
 import { noLocation } from "../document/location";
+import { saveSource } from "../document/source";
+import { reviewReason } from "../verified/state";
 
 export const noCitation: ParamChanges = { ...noLocation, kb: "", document: "" };
 
@@ -35,6 +39,11 @@ export function citedDocument(address: URLSearchParams, kb = address.get("kb")):
   return kb && id ? `knowledgeBases/${kb}/documents/${id}` : "";
 }
 
+/** Whether the source is worth a download. A web page or a record only looks right where it comes from. */
+function isFile({ sha256, mediaType, sourceUrl, record, verification }: Document): boolean {
+  return sha256 !== "" && !record && !verification && !(mediaType === "text/html" && webAddress(sourceUrl));
+}
+
 /** The document of the open citation, with its passage marked. */
 export function CitationPane({ name }: { name: string }): ReactNode {
   const [address, go] = useUrlParams();
@@ -42,7 +51,9 @@ export function CitationPane({ name }: { name: string }): ReactNode {
   const document = read.data?.document;
   const pane = useRef<HTMLDivElement>(null);
   const from = address.get("from");
-  const title = document?.displayName || idOf(name);
+  const title = titleOf({ ...document, document: name });
+  const original = webAddress(document?.sourceUrl);
+  const download = useMutation({ mutationFn: (shown: Document) => saveSource(shown, shown.searchableVersion) });
   const place = Object.fromEntries([...address].filter(([key]) => key in noLocation));
   const isReader = useIsReader();
   // A phone cannot show the lines of a page at a readable size, so it starts with the text.
@@ -52,7 +63,7 @@ export function CitationPane({ name }: { name: string }): ReactNode {
   useEffect(() => (from === null ? undefined : pane.current?.focus()), [from]);
   return (
     <Stack ref={pane} component="aside" className="chat-cited" aria-label="Cited passage" tabIndex={-1} gap="xs">
-      <Group gap="xs" wrap="nowrap">
+      <Group gap="xs">
         {isReader ? (
           <Text fw={600} mr="auto" className="written">
             {title}
@@ -61,6 +72,16 @@ export function CitationPane({ name }: { name: string }): ReactNode {
           <Anchor component={Link} to={documentPath(name, place)} fw={600} mr="auto" className="written">
             {title}
           </Anchor>
+        )}
+        {original && (
+          <Button component="a" href={original} target="_blank" rel="noreferrer" size="xs" variant="default">
+            Open original
+          </Button>
+        )}
+        {document && isFile(document) && (
+          <Button size="xs" variant="default" loading={download.isPending} onClick={() => download.mutate(document)}>
+            Download
+          </Button>
         )}
         {hasPages && (
           <Button size="xs" variant="default" flex="none" onClick={() => setWantsText(!wantsText)}>
@@ -71,6 +92,13 @@ export function CitationPane({ name }: { name: string }): ReactNode {
           Close
         </Button>
       </Group>
+      <ErrorAlert error={download.error} />
+      {document?.verification && (
+        <Text size="xs" c="dimmed" className="written">
+          Verified by {document.verification.author} on {formatDate(document.verification.verifyTime)}.{" "}
+          {reviewReason(document.verification)}
+        </Text>
+      )}
       <QueryResult of={read}>
         {() => document && <Content document={document} asPages={hasPages && !wantsText} alone />}
       </QueryResult>

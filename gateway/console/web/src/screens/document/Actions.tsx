@@ -5,27 +5,24 @@ import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { useHasRole } from "../../api/caller";
 import { useCallMutation, useCallQuery } from "../../api/calls";
-import { idOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
-import { saveFile } from "../../ui/saveFile";
 import { useUrlParams } from "../../ui/urlParams";
 import { isPendingState } from "../documents/filter";
 import { isUploadedFile } from "../documents/placement/namesakes";
 import { DeleteDialog } from "./DeleteDialog";
 import { MoveDialog } from "./MoveDialog";
 import { ReplaceDialog } from "./ReplaceDialog";
-import { downloadSource } from "./source";
+import { saveSource } from "./source";
 
 const { cancelDocument, getDocument, reprocessDocument } = DocumentService.method;
 
 export function Actions({ kb, document }: { kb: string; document: Document }): ReactNode {
   const { name } = document;
-  const label = document.displayName || idOf(name);
   const [address, change] = useUrlParams();
   const knowledgeBase = useCallQuery(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase;
   const mayEdit = useHasRole("editor", knowledgeBase);
   const mayManage = useHasRole("admin", knowledgeBase);
-  const download = useMutation({ mutationFn: async () => saveFile(idOf(label), await downloadSource(name, 0n)) });
+  const download = useMutation({ mutationFn: () => saveSource(document, 0n) });
   const cancel = useCallMutation(cancelDocument, getDocument);
   const reprocess = useCallMutation(reprocessDocument, getDocument);
   const [turn, turnLabel] = isPendingState(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];

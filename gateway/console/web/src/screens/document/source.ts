@@ -1,5 +1,7 @@
-import { DocumentService } from "@v1/document_pb";
+import { type Document, DocumentService } from "@v1/document_pb";
 import { api } from "../../api/calls";
+import { idOf } from "../../ui/format";
+import { saveFile } from "../../ui/saveFile";
 
 /** A range of bytes. A length of 0 reaches to the end. */
 export interface ByteRange {
@@ -20,4 +22,10 @@ export async function downloadSource(
     pieces.push(new Blob([data as BlobPart]));
   }
   return new Blob(pieces);
+}
+
+/** Saves the source file of a version under the document's name. Version 0 is the newest. */
+export async function saveSource({ name, displayName, verification }: Document, version: bigint): Promise<void> {
+  const fileName = verification ? `${idOf(name)}.md` : idOf(displayName || name);
+  saveFile(fileName, await downloadSource(name, version));
 }

@@ -148,6 +148,7 @@ function Limits({ stored }: { stored?: Llm }): ReactNode {
         min={1}
         max={32768}
         placeholder="Default"
+        description="By default 2,048, or 16,384 if the model thinks"
         defaultValue={stored?.maxTokens || ""}
       />
       <TextInput
@@ -157,11 +158,13 @@ function Limits({ stored }: { stored?: Llm }): ReactNode {
         min={2048}
         max={262144}
         placeholder="Default"
+        description="By default 24,576, or 8,192 with Ollama"
         defaultValue={stored?.maxPromptBytes || ""}
       />
       <NativeSelect
         label="Reasoning effort"
         name="reasoningEffort"
+        description="By default the model chooses how long it thinks"
         data={[{ value: "", label: "Default" }, ...efforts]}
         defaultValue={stored?.reasoningEffort}
       />

@@ -6,6 +6,7 @@ import { useCaller, useHasRole } from "../../api/caller";
 import { KbPage } from "../../ui/KbPage";
 import { Spinner } from "../../ui/QueryResult";
 import { TabLinks } from "../../ui/TabLinks";
+import { VerifiedAnswers } from "../verified/VerifiedAnswers";
 import { FeedbackList } from "./FeedbackList";
 import { Overview } from "./Overview";
 import { Questions } from "./Questions";
@@ -21,6 +22,7 @@ const parts = [
   { id: "unanswered", label: "Unanswered", Part: Unanswered },
   { id: "questions", label: "Test questions", Part: Questions },
   { id: "runs", label: "Test runs", Part: Runs },
+  { id: "verified", label: "Verified answers", Part: VerifiedAnswers },
 ];
 
 export default function Quality({ kb, tab = "" }: { kb: string; tab?: string }): ReactNode {

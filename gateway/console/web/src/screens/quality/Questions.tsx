@@ -4,11 +4,12 @@ import type { ReactNode } from "react";
 import { Link } from "wouter";
 import { useCallMutation, useCallQuery } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
+import { nameOf } from "../../ui/DocumentChoice";
 import { Section } from "../../ui/Page";
 import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { AskLink, Row, Rows, TextLink } from "./parts";
-import { nameOf, QuestionForm } from "./QuestionForm";
+import { QuestionForm } from "./QuestionForm";
 
 const { listTestQuestions, suggestTestQuestions, setTestQuestions, deleteTestQuestions } = QualityService.method;
 

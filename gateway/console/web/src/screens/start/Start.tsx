@@ -11,6 +11,7 @@ import { Page, Section } from "../../ui/Page";
 import { EmptyState, ErrorAlert, QueryResult, Spinner } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { Add, type OnboardingKb } from "./Add";
+import { Answers, Colleagues } from "./Team";
 
 // The later steps load lazily, to keep the first screen's bundle small.
 const Processing = lazy(() => import("./Processing"));
@@ -26,7 +27,7 @@ export default function Start(): ReactNode {
   const place = caller.data && onboardingKbFor(caller.data);
   return (
     <Box maw={920} mx="auto">
-      <Page title="Get started" about="Add a document, search it and connect your application.">
+      <Page title="Get started" about="Add a document, search it, get answers, and share it with colleagues and tools.">
         <QueryResult of={caller}>
           {() =>
             place ? (
@@ -85,7 +86,19 @@ function Steps({ place }: { place: OnboardingKb }): ReactNode {
         {askable && <Question kb={kb} query={query} documents={searchable} />}
       </Step>
       <Step
-        title="3. Connect your tools"
+        title="3. Get answers"
+        about="An LLM, such as OpenAI or a local Ollama, answers from your documents and cites them."
+      >
+        <Answers kb={askable ? kb : undefined} />
+      </Step>
+      <Step
+        title="4. Invite your colleagues"
+        about="Viewers get one page, on which they search and ask all that they may read."
+      >
+        <Colleagues />
+      </Step>
+      <Step
+        title="5. Connect your tools"
         about="Create an API key and run the same search from your code or an AI assistant."
       >
         {askable && query && <Connect kb={kb} query={query} />}
