@@ -18,6 +18,7 @@ import { type FormEvent, type ReactNode, useState } from "react";
 import { Link } from "wouter";
 import { useHasRole } from "../../api/caller";
 import { useCallMutation } from "../../api/calls";
+import { defaultLabel, withDefault } from "../../ui/defaults";
 import { idOf } from "../../ui/format";
 import { fieldValue } from "../../ui/forms";
 import { Section } from "../../ui/Page";
@@ -94,26 +95,24 @@ function numberIn(form: FormData, name: string): number | undefined {
   return fieldValue(form, name) ? Number(fieldValue(form, name)) : undefined;
 }
 
-function numberField(name: string, own: number | undefined, effective: number | undefined, min: number, max: number) {
-  const placeholder = own === undefined && effective !== undefined ? `Default: ${effective}` : "Default";
+function numberField(name: string, own: number | undefined, inherited: number | undefined, min: number, max: number) {
+  const placeholder = defaultLabel(inherited);
   return { name, type: "number", min, max, step: max === 1 ? "any" : 1, defaultValue: own, placeholder };
 }
 
-const unset = { value: "", label: "Default" };
 const modes = [
-  unset,
   { value: String(SearchMode.HYBRID), label: "Hybrid" },
   { value: String(SearchMode.VECTOR), label: "Semantic" },
   { value: String(SearchMode.KEYWORD), label: "Keyword" },
 ];
-const switches = [unset, { value: "true", label: "On" }, { value: "false", label: "Off" }];
+const switches = [{ value: "true", label: "On" }, { value: "false", label: "Off" }];
 
 function switchIn(form: FormData, name: string): boolean | undefined {
   return { true: true, false: false }[fieldValue(form, name)];
 }
 
 export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
-  const [own, effective] = [base.config?.retrieval, base.effectiveConfig?.config?.retrieval];
+  const [own, defaults] = [base.config?.retrieval, base.defaultConfig?.retrieval];
   const path = (name: string): string => `config.retrieval.${name}`;
   const retrievalIn = (form: FormData) => ({
     mode: numberIn(form, path("mode")),
@@ -130,16 +129,16 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
       values={(form) => ({ config: { retrieval: retrievalIn(form) } })}
     >
       <SimpleGrid cols={{ base: 2, sm: 4 }}>
-        <NativeSelect name={path("mode")} label="Mode" data={modes} defaultValue={own?.mode} />
-        <TextInput label="Max hits" {...numberField(path("top_n"), own?.topN, effective?.topN, 1, 100)} />
+        <NativeSelect name={path("mode")} label="Mode" data={withDefault(modes, defaults?.mode)} defaultValue={own?.mode} />
+        <TextInput label="Max hits" {...numberField(path("top_n"), own?.topN, defaults?.topN, 1, 100)} />
         <TextInput
           label="Minimum score"
-          {...numberField(path("min_score"), own?.minScore, effective?.minScore, 0, 1)}
+          {...numberField(path("min_score"), own?.minScore, defaults?.minScore, 0, 1)}
         />
         <NativeSelect
           name={path("typo_tolerance")}
           label="Typo tolerance"
-          data={switches}
+          data={withDefault(switches, defaults?.typoTolerance)}
           defaultValue={String(own?.typoTolerance ?? "")}
         />
       </SimpleGrid>
@@ -210,21 +209,21 @@ export function Assistant({ base }: { base: KnowledgeBase }): ReactNode {
         name={expandContext}
         label="Expand the context"
         description="The LLM also reads the text around the best hits. Off uses fewer tokens"
-        data={switches}
+        data={withDefault(switches, base.defaultConfig?.retrieval?.expandContext)}
         defaultValue={String(base.config?.retrieval?.expandContext ?? "")}
       />
       <NativeSelect
         name={secondSearch}
         label="Try other words before refusing"
         description="Costs up to two more LLM calls, only if the first search has no answer"
-        data={switches}
+        data={withDefault(switches, base.defaultConfig?.retrieval?.secondSearch)}
         defaultValue={String(base.config?.retrieval?.secondSearch ?? "")}
       />
       <NativeSelect
         name={research}
         label="Research by default"
         description="Uses several times the LLM tokens. Public keys never get it"
-        data={switches}
+        data={withDefault(switches, base.defaultConfig?.retrieval?.research)}
         defaultValue={String(base.config?.retrieval?.research ?? "")}
       />
     </SettingsForm>
@@ -273,7 +272,7 @@ export function Fields({ base }: { base: KnowledgeBase }): ReactNode {
 }
 
 export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
-  const [own, effective] = [base.config?.chunking, base.effectiveConfig?.config?.chunking];
+  const [own, defaults] = [base.config?.chunking, base.defaultConfig?.chunking];
   const path = (name: string): string => `config.chunking.${name}`;
   const chunkingIn = (form: FormData) => ({
     targetWords: numberIn(form, path("target_words")),
@@ -290,15 +289,15 @@ export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
       <SimpleGrid cols={{ base: 2, sm: 4 }}>
         <TextInput
           label="Target words"
-          {...numberField(path("target_words"), own?.targetWords, effective?.targetWords, 20, 1000)}
+          {...numberField(path("target_words"), own?.targetWords, defaults?.targetWords, 20, 1000)}
         />
         <TextInput
           label="Max words"
-          {...numberField(path("max_words"), own?.maxWords, effective?.maxWords, 20, 2000)}
+          {...numberField(path("max_words"), own?.maxWords, defaults?.maxWords, 20, 2000)}
         />
         <TextInput
           label="Overlap in sentences"
-          {...numberField(path("overlap_sentences"), own?.overlapSentences, effective?.overlapSentences, 0, 5)}
+          {...numberField(path("overlap_sentences"), own?.overlapSentences, defaults?.overlapSentences, 0, 5)}
         />
       </SimpleGrid>
     </SettingsForm>
@@ -306,7 +305,7 @@ export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
 }
 
 export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
-  const [own, effective] = [base.config?.figures, base.effectiveConfig?.config?.figures];
+  const [own, defaults] = [base.config?.figures, base.defaultConfig?.figures];
   const path = (name: string): string => `config.figures.${name}`;
   const figuresIn = (form: FormData) => ({
     describe: { true: true, false: false }[fieldValue(form, path("describe"))],
@@ -324,18 +323,18 @@ export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
         <NativeSelect
           name={path("describe")}
           label="Describe figures"
-          data={switches}
+          data={withDefault(switches, defaults?.describe)}
           defaultValue={String(own?.describe ?? "")}
         />
         <TextInput
           label="Max descriptions per document"
-          {...numberField(path("max_descriptions"), own?.maxDescriptions, effective?.maxDescriptions, 1, 1000)}
+          {...numberField(path("max_descriptions"), own?.maxDescriptions, defaults?.maxDescriptions, 1, 1000)}
         />
         <NativeSelect
           name={path("ocr")}
           label="Read illustrations with OCR"
           description="Scans are read either way."
-          data={switches}
+          data={withDefault(switches, defaults?.ocr)}
           defaultValue={String(own?.ocr ?? "")}
         />
       </SimpleGrid>
@@ -352,14 +351,13 @@ export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
 }
 
 const visionPages = [
-  unset,
   { value: String(VisionPages.NONE), label: "None" },
   { value: String(VisionPages.HARD), label: "Hard pages, such as scans" },
   { value: String(VisionPages.ALL), label: "All pages" },
 ];
 
 export function Vision({ base }: { base: KnowledgeBase }): ReactNode {
-  const [own, effective] = [base.config?.vision, base.effectiveConfig?.config?.vision];
+  const [own, defaults] = [base.config?.vision, base.defaultConfig?.vision];
   const path = (name: string): string => `config.vision.${name}`;
   const visionIn = (form: FormData) => ({
     pages: numberIn(form, path("pages")),
@@ -376,12 +374,12 @@ export function Vision({ base }: { base: KnowledgeBase }): ReactNode {
         <NativeSelect
           name={path("pages")}
           label="Pages that the LLM reads"
-          data={visionPages}
+          data={withDefault(visionPages, defaults?.pages)}
           defaultValue={String(own?.pages ?? "")}
         />
         <TextInput
           label="Max pages per document"
-          {...numberField(path("max_pages"), own?.maxPages, effective?.maxPages, 1, 1000)}
+          {...numberField(path("max_pages"), own?.maxPages, defaults?.maxPages, 1, 1000)}
         />
       </SimpleGrid>
       <Text size="sm" c="dimmed">
