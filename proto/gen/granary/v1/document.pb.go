@@ -874,7 +874,9 @@ type Document struct {
 	// The document's own date, used for ranking by recency. It is the first of: the date that was
 	// set, a date in the display name, the file's properties, a date in the title, and a URL's
 	// Last-Modified header. Unset if there is none.
-	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	DocumentTime *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	// Set for a verified answer. Public keys and scoped tokens get neither its author nor its sources.
+	Verification  *Verification `protobuf:"bytes,70,opt,name=verification,proto3" json:"verification,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1217,6 +1219,13 @@ func (x *Document) GetDocumentTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Document) GetVerification() *Verification {
+	if x != nil {
+		return x.Verification
+	}
+	return nil
+}
+
 // The properties of a document to add, apart from its content.
 type DocumentSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1259,7 +1268,10 @@ type DocumentSpec struct {
 	Access *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
 	// The document's own date, such as when it was published or last modified at its source. If
 	// unset, identical content keeps the date that was set, and changed content loses it.
-	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	DocumentTime *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	// Makes a new document a verified answer, or reviews an existing one. It must be uploaded Markdown
+	// or plain text.
+	Verification  *Verification `protobuf:"bytes,70,opt,name=verification,proto3" json:"verification,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1406,6 +1418,13 @@ func (x *DocumentSpec) GetAccess() *AccessRule {
 func (x *DocumentSpec) GetDocumentTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.DocumentTime
+	}
+	return nil
+}
+
+func (x *DocumentSpec) GetVerification() *Verification {
+	if x != nil {
+		return x.Verification
 	}
 	return nil
 }
@@ -3508,9 +3527,11 @@ type ListDocumentsRequest struct {
 	// Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
 	// optionally followed by " desc". Documents without a value come last. Cannot be combined with
 	// order or after.
-	OrderBy       string `protobuf:"bytes,121,opt,name=order_by,json=orderBy,proto3" json:"order_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OrderBy string `protobuf:"bytes,121,opt,name=order_by,json=orderBy,proto3" json:"order_by,omitempty"`
+	// Lists only verified answers.
+	WithVerification bool `protobuf:"varint,70,opt,name=with_verification,json=withVerification,proto3" json:"with_verification,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListDocumentsRequest) Reset() {
@@ -3681,6 +3702,13 @@ func (x *ListDocumentsRequest) GetOrderBy() string {
 		return x.OrderBy
 	}
 	return ""
+}
+
+func (x *ListDocumentsRequest) GetWithVerification() bool {
+	if x != nil {
+		return x.WithVerification
+	}
+	return false
 }
 
 type ListDocumentsResponse struct {
@@ -5226,7 +5254,7 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\"\xd2\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\x1a\x1dgranary/v1/verification.proto\"\xd2\x02\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
@@ -5253,7 +5281,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"page_count\x18\x03 \x01(\x03R\tpageCount\x12$\n" +
 	"\x0eocr_page_count\x18\x04 \x01(\x03R\focrPageCount\x12,\n" +
 	"\x12ocr_document_count\x18\x05 \x01(\x03R\x10ocrDocumentCount\x120\n" +
-	"\x14embedded_chunk_count\x18\x06 \x01(\x03R\x12embeddedChunkCount\"\xc1\x0f\n" +
+	"\x14embedded_chunk_count\x18\x06 \x01(\x03R\x12embeddedChunkCount\"\xff\x0f\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -5309,13 +5337,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12\x16\n" +
 	"\x06folder\x183 \x01(\tR\x06folder\x12#\n" +
 	"\rrestricted_by\x184 \x03(\tR\frestrictedBy\x12?\n" +
-	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x12<\n" +
+	"\fverification\x18F \x01(\v2\x18.granary.v1.VerificationR\fverification\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x12TypedMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xb9\t\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xf7\t\n" +
 	"\fDocumentSpec\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12X\n" +
 	"\vdocument_id\x18\x02 \x01(\tB7\xbaH4r2\x18\x80\x012-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\n" +
@@ -5336,7 +5365,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x0etyped_metadata\x18\f \x03(\v2+.granary.v1.DocumentSpec.TypedMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\rtypedMetadata\x12L\n" +
 	"\x05batch\x18\r \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\x12.\n" +
 	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12?\n" +
-	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x12<\n" +
+	"\fverification\x18F \x01(\v2\x18.granary.v1.VerificationR\fverification\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
@@ -5526,7 +5556,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x9a\a\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc7\a\n" +
 	"\x14ListDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -5550,7 +5580,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06folder\x18\x10 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12-\n" +
 	"\x12without_subfolders\x18\x11 \x01(\bR\x11withoutSubfolders\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
-	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\x88\x04\n" +
+	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\x12+\n" +
+	"\x11with_verification\x18F \x01(\bR\x10withVerification\"\x88\x04\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
@@ -5852,26 +5883,27 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*ChunkingConfig)(nil),                // 77: granary.v1.ChunkingConfig
 	(*structpb.Struct)(nil),               // 78: google.protobuf.Struct
 	(*AccessRule)(nil),                    // 79: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),           // 80: google.protobuf.Duration
-	(*TableReading)(nil),                  // 81: granary.v1.TableReading
-	(ListOrder)(0),                        // 82: granary.v1.ListOrder
-	(*UnknownKey)(nil),                    // 83: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),         // 84: google.protobuf.FieldMask
-	(*AccessRuleEdit)(nil),                // 85: granary.v1.AccessRuleEdit
-	(*Link)(nil),                          // 86: granary.v1.Link
-	(*Figure)(nil),                        // 87: granary.v1.Figure
-	(*TimeRange)(nil),                     // 88: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),          // 89: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),          // 90: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),               // 91: granary.v1.GetImageRequest
-	(*DeclareTableRequest)(nil),           // 92: granary.v1.DeclareTableRequest
-	(*ListTableDeclarationsRequest)(nil),  // 93: granary.v1.ListTableDeclarationsRequest
-	(*ImportRecordsResponse)(nil),         // 94: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                 // 95: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),         // 96: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),              // 97: granary.v1.GetImageResponse
-	(*DeclareTableResponse)(nil),          // 98: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsResponse)(nil), // 99: granary.v1.ListTableDeclarationsResponse
+	(*Verification)(nil),                  // 80: granary.v1.Verification
+	(*durationpb.Duration)(nil),           // 81: google.protobuf.Duration
+	(*TableReading)(nil),                  // 82: granary.v1.TableReading
+	(ListOrder)(0),                        // 83: granary.v1.ListOrder
+	(*UnknownKey)(nil),                    // 84: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),         // 85: google.protobuf.FieldMask
+	(*AccessRuleEdit)(nil),                // 86: granary.v1.AccessRuleEdit
+	(*Link)(nil),                          // 87: granary.v1.Link
+	(*Figure)(nil),                        // 88: granary.v1.Figure
+	(*TimeRange)(nil),                     // 89: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 90: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 91: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 92: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 93: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 94: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 95: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 96: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 97: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 98: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 99: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 100: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	76,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5892,133 +5924,135 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	78,  // 15: granary.v1.Document.record:type_name -> google.protobuf.Struct
 	79,  // 16: granary.v1.Document.access:type_name -> granary.v1.AccessRule
 	76,  // 17: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	64,  // 18: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
-	1,   // 19: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	77,  // 20: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	76,  // 21: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	80,  // 22: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	65,  // 23: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	79,  // 24: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	76,  // 25: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	11,  // 26: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	13,  // 27: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
-	14,  // 28: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
-	10,  // 29: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	17,  // 30: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	66,  // 31: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	67,  // 32: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	77,  // 33: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	68,  // 34: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	78,  // 35: granary.v1.Record.fields:type_name -> google.protobuf.Struct
-	20,  // 36: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
-	69,  // 37: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
-	70,  // 38: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
-	76,  // 39: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
-	79,  // 40: granary.v1.Record.access:type_name -> granary.v1.AccessRule
-	13,  // 41: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
-	3,   // 42: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
-	19,  // 43: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
-	81,  // 44: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
-	21,  // 45: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	71,  // 46: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
-	24,  // 47: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
-	21,  // 48: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	72,  // 49: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	11,  // 50: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	10,  // 51: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	32,  // 52: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
-	11,  // 53: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
-	34,  // 54: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
-	10,  // 55: granary.v1.UploadResult.document:type_name -> granary.v1.Document
-	35,  // 56: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
-	73,  // 57: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
-	36,  // 58: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
-	10,  // 59: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 60: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	82,  // 61: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	2,   // 62: granary.v1.ListDocumentsRequest.reader_state:type_name -> granary.v1.ReaderState
-	10,  // 63: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	74,  // 64: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	83,  // 65: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	81,  // 66: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
-	9,   // 67: granary.v1.ListDocumentsResponse.reprocessing_cost:type_name -> granary.v1.ReprocessingCost
-	10,  // 68: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	84,  // 69: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	85,  // 70: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
-	10,  // 71: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 72: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	2,   // 73: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
-	48,  // 74: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	4,   // 75: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	75,  // 76: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	10,  // 77: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	77,  // 78: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	10,  // 79: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	86,  // 80: granary.v1.Chunk.links:type_name -> granary.v1.Link
-	87,  // 81: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	88,  // 82: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	55,  // 83: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	5,   // 84: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	5,   // 85: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	6,   // 86: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 87: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 88: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 89: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 90: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 91: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	12,  // 92: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	16,  // 93: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	22,  // 94: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	25,  // 95: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	29,  // 96: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	89,  // 97: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	31,  // 98: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	37,  // 99: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	39,  // 100: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	41,  // 101: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	43,  // 102: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	45,  // 103: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	46,  // 104: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	49,  // 105: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	51,  // 106: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	27,  // 107: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	53,  // 108: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	56,  // 109: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	58,  // 110: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	90,  // 111: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	91,  // 112: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	60,  // 113: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	92,  // 114: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
-	93,  // 115: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
-	15,  // 116: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	18,  // 117: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	23,  // 118: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	26,  // 119: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	30,  // 120: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	94,  // 121: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	33,  // 122: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	38,  // 123: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	40,  // 124: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	42,  // 125: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	44,  // 126: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	95,  // 127: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	47,  // 128: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	50,  // 129: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	52,  // 130: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	28,  // 131: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	54,  // 132: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	57,  // 133: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	59,  // 134: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	96,  // 135: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	97,  // 136: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	61,  // 137: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	98,  // 138: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
-	99,  // 139: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
-	116, // [116:140] is the sub-list for method output_type
-	92,  // [92:116] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	80,  // 18: granary.v1.Document.verification:type_name -> granary.v1.Verification
+	64,  // 19: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	1,   // 20: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
+	77,  // 21: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	76,  // 22: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	81,  // 23: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	65,  // 24: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	79,  // 25: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	76,  // 26: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	80,  // 27: granary.v1.DocumentSpec.verification:type_name -> granary.v1.Verification
+	11,  // 28: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	13,  // 29: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
+	14,  // 30: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
+	10,  // 31: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	17,  // 32: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	66,  // 33: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	67,  // 34: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	77,  // 35: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	68,  // 36: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	78,  // 37: granary.v1.Record.fields:type_name -> google.protobuf.Struct
+	20,  // 38: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
+	69,  // 39: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
+	70,  // 40: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
+	76,  // 41: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
+	79,  // 42: granary.v1.Record.access:type_name -> granary.v1.AccessRule
+	13,  // 43: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
+	3,   // 44: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
+	19,  // 45: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
+	82,  // 46: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
+	21,  // 47: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	71,  // 48: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	24,  // 49: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
+	21,  // 50: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	72,  // 51: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	11,  // 52: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 53: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	32,  // 54: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
+	11,  // 55: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
+	34,  // 56: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
+	10,  // 57: granary.v1.UploadResult.document:type_name -> granary.v1.Document
+	35,  // 58: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
+	73,  // 59: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
+	36,  // 60: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
+	10,  // 61: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 62: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	83,  // 63: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	2,   // 64: granary.v1.ListDocumentsRequest.reader_state:type_name -> granary.v1.ReaderState
+	10,  // 65: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	74,  // 66: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	84,  // 67: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	82,  // 68: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
+	9,   // 69: granary.v1.ListDocumentsResponse.reprocessing_cost:type_name -> granary.v1.ReprocessingCost
+	10,  // 70: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	85,  // 71: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	86,  // 72: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	10,  // 73: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 74: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	2,   // 75: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
+	48,  // 76: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	4,   // 77: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	75,  // 78: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	10,  // 79: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	77,  // 80: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	10,  // 81: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	87,  // 82: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	88,  // 83: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	89,  // 84: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	55,  // 85: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	5,   // 86: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	5,   // 87: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	6,   // 88: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 89: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 90: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 91: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 92: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 93: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	12,  // 94: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	16,  // 95: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	22,  // 96: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	25,  // 97: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	29,  // 98: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	90,  // 99: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	31,  // 100: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	37,  // 101: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	39,  // 102: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	41,  // 103: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	43,  // 104: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	45,  // 105: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	46,  // 106: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	49,  // 107: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	51,  // 108: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	27,  // 109: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	53,  // 110: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	56,  // 111: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	58,  // 112: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	91,  // 113: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	92,  // 114: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	60,  // 115: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	93,  // 116: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	94,  // 117: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	15,  // 118: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	18,  // 119: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	23,  // 120: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	26,  // 121: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	30,  // 122: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	95,  // 123: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	33,  // 124: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	38,  // 125: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	40,  // 126: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	42,  // 127: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	44,  // 128: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	96,  // 129: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	47,  // 130: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	50,  // 131: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	52,  // 132: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	28,  // 133: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	54,  // 134: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	57,  // 135: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	59,  // 136: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	97,  // 137: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	98,  // 138: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	61,  // 139: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	99,  // 140: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	100, // 141: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	118, // [118:142] is the sub-list for method output_type
+	94,  // [94:118] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -6034,6 +6068,7 @@ func file_granary_v1_document_proto_init() {
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_record_import_proto_init()
 	file_granary_v1_table_proto_init()
+	file_granary_v1_verification_proto_init()
 	file_granary_v1_document_proto_msgTypes[0].OneofWrappers = []any{
 		(*MetadataValue_Text)(nil),
 		(*MetadataValue_Number)(nil),

@@ -575,6 +575,9 @@ type KnowledgeBase struct {
 	Config *Config `protobuf:"bytes,5,opt,name=config,proto3" json:"config,omitempty"`
 	// The effective settings and the layer that each comes from. Output only.
 	EffectiveConfig *EffectiveConfig `protobuf:"bytes,6,opt,name=effective_config,json=effectiveConfig,proto3" json:"effective_config,omitempty"`
+	// Output only. The settings that apply where config has none: those of the tenant, or else the
+	// built-in ones. It leaves out the assistant and the fields of records.
+	DefaultConfig *Config `protobuf:"bytes,70,opt,name=default_config,json=defaultConfig,proto3" json:"default_config,omitempty"`
 	// Number of documents by state, for example {"READY": 12}. Output only.
 	DocumentCounts map[string]int64 `protobuf:"bytes,7,rep,name=document_counts,json=documentCounts,proto3" json:"document_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Number of searchable chunks. Output only.
@@ -708,6 +711,13 @@ func (x *KnowledgeBase) GetConfig() *Config {
 func (x *KnowledgeBase) GetEffectiveConfig() *EffectiveConfig {
 	if x != nil {
 		return x.EffectiveConfig
+	}
+	return nil
+}
+
+func (x *KnowledgeBase) GetDefaultConfig() *Config {
+	if x != nil {
+		return x.DefaultConfig
 	}
 	return nil
 }
@@ -2236,14 +2246,15 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\"\x8d\x01\n" +
 	"\tRetention\x12F\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x12\xbaH\x0f\xaa\x01\f\"\x06\b\x80\xe8\xef\xe3\v2\x02\b\x01R\x06maxAge\x128\n" +
-	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xfd\r\n" +
+	"\x04from\x18\x02 \x01(\x0e2\x1a.granary.v1.RetentionBasisB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04from\"\xb8\x0e\n" +
 	"\rKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12+\n" +
 	"\fdisplay_name\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12*\n" +
 	"\vdescription\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x1fR\vdescription\x12*\n" +
 	"\x06config\x18\x05 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12F\n" +
-	"\x10effective_config\x18\x06 \x01(\v2\x1b.granary.v1.EffectiveConfigR\x0feffectiveConfig\x12V\n" +
+	"\x10effective_config\x18\x06 \x01(\v2\x1b.granary.v1.EffectiveConfigR\x0feffectiveConfig\x129\n" +
+	"\x0edefault_config\x18F \x01(\v2\x12.granary.v1.ConfigR\rdefaultConfig\x12V\n" +
 	"\x0fdocument_counts\x18\a \x03(\v2-.granary.v1.KnowledgeBase.DocumentCountsEntryR\x0edocumentCounts\x12\x1f\n" +
 	"\vchunk_count\x18\b \x01(\x03R\n" +
 	"chunkCount\x12!\n" +
@@ -2491,70 +2502,71 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	1,  // 10: granary.v1.Retention.from:type_name -> granary.v1.RetentionBasis
 	35, // 11: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
 	36, // 12: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
-	29, // 13: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
-	33, // 14: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	33, // 15: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
-	6,  // 16: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
-	3,  // 17: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
-	30, // 18: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
-	34, // 19: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
-	33, // 20: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
-	33, // 21: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
-	33, // 22: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
-	34, // 23: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
-	37, // 24: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
-	9,  // 25: granary.v1.KnowledgeBase.records:type_name -> granary.v1.RecordStatus
-	4,  // 26: granary.v1.KnowledgeBase.throughput:type_name -> granary.v1.Throughput
-	38, // 27: granary.v1.KnowledgeBase.replicas:type_name -> granary.v1.Replica
-	8,  // 28: granary.v1.KnowledgeBase.readers:type_name -> granary.v1.ReaderStatus
-	35, // 29: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	6,  // 30: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	31, // 31: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	34, // 32: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	34, // 33: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
-	7,  // 34: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 35: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	39, // 36: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	7,  // 37: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	7,  // 38: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	40, // 39: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	7,  // 40: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 41: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 42: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	7,  // 43: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 44: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 45: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	10, // 46: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	12, // 47: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	16, // 48: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
-	41, // 49: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	14, // 50: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	18, // 51: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	20, // 52: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	21, // 53: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	23, // 54: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	25, // 55: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	27, // 56: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	42, // 57: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	43, // 58: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	11, // 59: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	13, // 60: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	17, // 61: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
-	44, // 62: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	15, // 63: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	19, // 64: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	45, // 65: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	22, // 66: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	24, // 67: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	26, // 68: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	28, // 69: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	46, // 70: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	47, // 71: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	59, // [59:72] is the sub-list for method output_type
-	46, // [46:59] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	35, // 13: granary.v1.KnowledgeBase.default_config:type_name -> granary.v1.Config
+	29, // 14: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
+	33, // 15: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	33, // 16: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
+	6,  // 17: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
+	3,  // 18: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
+	30, // 19: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
+	34, // 20: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
+	33, // 21: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
+	33, // 22: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
+	33, // 23: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
+	34, // 24: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
+	37, // 25: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
+	9,  // 26: granary.v1.KnowledgeBase.records:type_name -> granary.v1.RecordStatus
+	4,  // 27: granary.v1.KnowledgeBase.throughput:type_name -> granary.v1.Throughput
+	38, // 28: granary.v1.KnowledgeBase.replicas:type_name -> granary.v1.Replica
+	8,  // 29: granary.v1.KnowledgeBase.readers:type_name -> granary.v1.ReaderStatus
+	35, // 30: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	6,  // 31: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	31, // 32: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	34, // 33: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	34, // 34: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	7,  // 35: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 36: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	39, // 37: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	7,  // 38: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	7,  // 39: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	40, // 40: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	7,  // 41: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 42: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 43: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	7,  // 44: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 45: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 46: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	10, // 47: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	12, // 48: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	16, // 49: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	41, // 50: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	14, // 51: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	18, // 52: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	20, // 53: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	21, // 54: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	23, // 55: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	25, // 56: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	27, // 57: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	42, // 58: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	43, // 59: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	11, // 60: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	13, // 61: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	17, // 62: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	44, // 63: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	15, // 64: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	19, // 65: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	45, // 66: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	22, // 67: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	24, // 68: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	26, // 69: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	28, // 70: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	46, // 71: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	47, // 72: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	60, // [60:73] is the sub-list for method output_type
+	47, // [47:60] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }

@@ -14,6 +14,7 @@ from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageReque
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
 from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse, TableDeclaration, TableReading, DeclareTableRequest, DeclareTableResponse, ListTableDeclarationsRequest, ListTableDeclarationsResponse
+from .verification import VerificationState, Verification, VerifiedSource
 from .document import DocumentState, OnDuplicate, ReaderState, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, ReprocessingCost, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, BatchUploadDocumentsRequest, DocumentUpload, BatchUploadDocumentsResponse, UploadResult, UploadError, UploadViolation, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, SharedTurn, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
@@ -191,6 +192,9 @@ __all__ = [
     "DeclareTableResponse",
     "ListTableDeclarationsRequest",
     "ListTableDeclarationsResponse",
+    "VerificationState",
+    "Verification",
+    "VerifiedSource",
     "DocumentState",
     "OnDuplicate",
     "ReaderState",

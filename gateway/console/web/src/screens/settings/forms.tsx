@@ -105,7 +105,10 @@ const modes = [
   { value: String(SearchMode.VECTOR), label: "Semantic" },
   { value: String(SearchMode.KEYWORD), label: "Keyword" },
 ];
-const switches = [{ value: "true", label: "On" }, { value: "false", label: "Off" }];
+const switches = [
+  { value: "true", label: "On" },
+  { value: "false", label: "Off" },
+];
 
 function switchIn(form: FormData, name: string): boolean | undefined {
   return { true: true, false: false }[fieldValue(form, name)];
@@ -129,12 +132,14 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
       values={(form) => ({ config: { retrieval: retrievalIn(form) } })}
     >
       <SimpleGrid cols={{ base: 2, sm: 4 }}>
-        <NativeSelect name={path("mode")} label="Mode" data={withDefault(modes, defaults?.mode)} defaultValue={own?.mode} />
-        <TextInput label="Max hits" {...numberField(path("top_n"), own?.topN, defaults?.topN, 1, 100)} />
-        <TextInput
-          label="Minimum score"
-          {...numberField(path("min_score"), own?.minScore, defaults?.minScore, 0, 1)}
+        <NativeSelect
+          name={path("mode")}
+          label="Mode"
+          data={withDefault(modes, defaults?.mode)}
+          defaultValue={own?.mode}
         />
+        <TextInput label="Max hits" {...numberField(path("top_n"), own?.topN, defaults?.topN, 1, 100)} />
+        <TextInput label="Minimum score" {...numberField(path("min_score"), own?.minScore, defaults?.minScore, 0, 1)} />
         <NativeSelect
           name={path("typo_tolerance")}
           label="Typo tolerance"
@@ -291,10 +296,7 @@ export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
           label="Target words"
           {...numberField(path("target_words"), own?.targetWords, defaults?.targetWords, 20, 1000)}
         />
-        <TextInput
-          label="Max words"
-          {...numberField(path("max_words"), own?.maxWords, defaults?.maxWords, 20, 2000)}
-        />
+        <TextInput label="Max words" {...numberField(path("max_words"), own?.maxWords, defaults?.maxWords, 20, 2000)} />
         <TextInput
           label="Overlap in sentences"
           {...numberField(path("overlap_sentences"), own?.overlapSentences, defaults?.overlapSentences, 0, 5)}
