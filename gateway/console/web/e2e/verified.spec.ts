@@ -7,8 +7,8 @@ const carry = "Five days can be carried over.";
 const sick = "Sickness during leave gives the days back.";
 const verified = "You can keep five days until March.";
 const filler = "Ask your manager if you are unsure about any of this. ".repeat(20);
-const policy = `---\ndate: 2026-03-01\n---\n# Leave policy\n\n## _Carrying_ over {#carry}\n\n${carry} ${filler}
-\n## Sickness\n\n${sick} ${filler}`;
+const policy = `---\ndate: 2026-03-01\n---\n# Leave policy\n\n## Carrying over\n\n${carry} ${filler}
+\n## _Sickness_ {#sick}\n\n${sick} ${filler}`;
 
 const model = new Model();
 let server: Server;
@@ -67,7 +67,7 @@ test("L10: a colleague sees sources by document, and downloads the original @lon
   await page.keyboard.press("Enter");
 
   const sources = page.getByRole("group", { name: "Citations" });
-  await expect(sources.getByRole("button")).toHaveText(["1Carrying over", "2Sickness"]);
+  await expect(sources.getByRole("button")).toHaveText([/^1Five days can be carried over. Ask/, "2Sickness"]);
   await expect(sources.getByText("Leave policy")).toHaveCount(1);
   await expect(sources).toContainText("leave.md · Mar 1, 2026");
 

@@ -49,8 +49,19 @@ export function withoutHeadings(text: string, headings: string[] = []): string {
 const openingLength = 80;
 
 /** The first words of a passage, without markup. */
-export function openingOf({ text, headings, mediaType }: Source & { text: string }): string {
-  const body = withoutHeadings(text, headings);
-  const characters = [...(isPlain(mediaType) ? body : renderMarkdown(body).textContent).replace(/\s+/g, " ").trim()];
+export function openingOf(passage: Source & { text: string }): string {
+  const text = isPlain(passage.mediaType) ? passage.text : bodyText(passage);
+  const characters = [...text.replace(/\s+/g, " ").trim()];
   return characters.slice(0, openingLength).join("") + (characters.length > openingLength ? "…" : "");
+}
+
+/** The words of a passage without its headings, and without the front matter above the document's title. */
+function bodyText(passage: Source & { text: string }): string {
+  const prose = renderMarkdown(passage.text);
+  for (const part of prose.querySelectorAll("p, li, th, td, br, pre")) part.append(" ");
+
+  const blocks = [...prose.children];
+  const title = blocks.findIndex((block) => block.textContent.trim() === titleOf(passage));
+  const body = blocks.slice(title + 1).filter((block) => !block.matches(".heading"));
+  return body.map((block) => block.textContent).join("");
 }
