@@ -123,6 +123,7 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	out.Folder = wire.DocumentFolder(a.kb, d)
 	out.FolderRules = wire.FolderRulesProto(policy, d.FolderRules())
 	out.Explanation = describeFolderDecision(policy, reader, d, describeDecision(out))
+	out.Explanation = describeSourceDecision(d, out.GetExplanation())
 	out.Explanation += describeOtherHolder(reader, rule)
 	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
 }

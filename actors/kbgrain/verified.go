@@ -55,3 +55,14 @@ func (b *base) findQuotable(id string) (*kb.Document, error) {
 	}
 	return d, err
 }
+
+// describeSourceDecision adds to an explanation of access what a verified answer owes to its sources.
+func describeSourceDecision(d *kb.Document, explanation string) string {
+	switch {
+	case d.IsSuspended():
+		return "The verified answer has lost a source, and is hidden until an editor reviews it."
+	case d.InheritsRules():
+		return explanation + " A verified answer also has the rules of its sources."
+	}
+	return explanation
+}

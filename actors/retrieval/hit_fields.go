@@ -61,6 +61,9 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, wanted hitParts) *granary
 	}
 	if wanted.date {
 		out.DocumentTime = wire.Timestamp(q.dateOf(d))
+		if out.GetVerified() && out.GetDocumentTime() == nil {
+			out.DocumentTime = wire.Timestamp(d.Verification.VerifiedAt)
+		}
 	}
 	if wanted.scoreParts {
 		out.Parts = scorePartsProto(h.Parts)

@@ -44,14 +44,14 @@ func WithoutNeighbours(hits []*v1.Hit) []*v1.Hit {
 }
 
 // ReadingOrder returns the indexes of some passages, with those of a document together and in its order. The
-// documents keep the order of their first passages.
+// documents keep the order of their first passages, except that verified answers lead.
 func ReadingOrder(passages []*v1.Hit) []int {
 	order := make([]int, len(passages))
 	first := make(map[string]int)
 	for i, h := range slices.Backward(passages) {
 		order[i] = i
 		first[h.GetDocument()] = i
-		if h.GetVerified() { // these lead, in the order of their ranks
+		if h.GetVerified() {
 			first[h.GetDocument()] -= len(passages)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -141,7 +142,9 @@ func (d *display) progress(p *granaryv1.Progress) {
 	if p.GetFraction() > 0 {
 		d.current += fmt.Sprintf(" %.0f%%", p.GetFraction()*100)
 	}
-	if w := p.GetWaitReason(); w != "" {
+
+	// Waiting for a turn is what "queued" means, and happens in any upload of several files.
+	if w := p.GetWaitReason(); w != "" && w != apierror.ReasonConcurrencyLimit {
 		d.current += ", waiting: " + output.WaitText(w, nil)
 	}
 	d.draw(false)
