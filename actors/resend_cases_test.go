@@ -249,6 +249,10 @@ var resendCases = []resendCase{
 		write:   `tenant.update_conversation_settings {retention_days: 7}`,
 		between: []string{`tenant.update_conversation_settings {retention_days: 90}`},
 	},
+	{
+		write:   `tenant.update_review_settings {answer_log: ANSWER_LOG_NAMED}`,
+		between: []string{`tenant.update_review_settings {answer_log: ANSWER_LOG_OFF}`},
+	},
 	{write: `tenant.import_settings {workspaces {name: "workspaces/legal"}}`},
 	{write: `tenant.wake {}`, storesNothing: true},
 

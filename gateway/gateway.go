@@ -27,6 +27,7 @@ import (
 	"granary.dev/granary/gateway/service/content"
 	"granary.dev/granary/gateway/service/members"
 	"granary.dev/granary/gateway/service/operator"
+	"granary.dev/granary/gateway/service/review"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/gateway/service/tenancy"
 	"granary.dev/granary/gateway/sessioncookie"
@@ -164,7 +165,7 @@ func (g *Gateway) apiServer() *connect.Server {
 		Conversations: g.cfg.Conversations,
 		Lifetime:      g.base,
 	})
-	search.Register(s, searcher, answerer)
+	search.Register(s, searcher, answerer, review.New(g.backend, g.cfg.Conversations, answerer))
 
 	transfer.Register(s, g.backend)
 	s.SetUnknownHandler(g.unknownMethod)

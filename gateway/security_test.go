@@ -253,6 +253,11 @@ func unaryMethods(t *testing.T) map[string]string {
 		"DeleteConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"CancelTurn":                 `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b","turnId":"t"}`,
 		"GetSharedAnswer":            `{"knowledgeBase":"handbook","feedbackId":"f"}`,
+		"ListReviewItems":            `{"knowledgeBase":"handbook"}`,
+		"GetReviewItem":              `{"knowledgeBase":"handbook","id":"i"}`,
+		"UpdateReviewItem":           `{"knowledgeBase":"handbook","id":"i","state":"REVIEW_STATE_OPEN"}`,
+		"GetReviewSettings":          `{}`,
+		"UpdateReviewSettings":       `{"settings":{}}`,
 		"GetConversationSettings":    `{}`,
 		"UpdateConversationSettings": `{"settings":{"retentionDays":30}}`,
 	}
@@ -400,6 +405,7 @@ func TestRoles_B1(t *testing.T) {
 
 		"GetConversationSettings":    true,
 		"UpdateConversationSettings": true,
+		"UpdateReviewSettings":       true,
 	}
 	editor := map[string]bool{
 		"CheckKnowledgeBase":        true,
@@ -437,6 +443,9 @@ func TestRoles_B1(t *testing.T) {
 		"ListUnansweredQuestions":   true,
 		"ListFrequentQueries":       true,
 		"GetSharedAnswer":           true,
+		"ListReviewItems":           true,
+		"GetReviewItem":             true,
+		"UpdateReviewItem":          true,
 		"DeleteUnansweredQuestions": true,
 		"ListTestQuestions":         true,
 		"SuggestTestQuestions":      true,

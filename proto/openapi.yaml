@@ -3387,6 +3387,157 @@ paths:
                 $ref: "#/components/schemas/GetSharedAnswerResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/ListReviewItems:
+    post:
+      tags:
+        - QualityService
+      operationId: listReviewItems
+      summary: "Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log"
+      description: |-
+        Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log.
+
+        Errors: those of ListFeedback, unless the setting restrictedEditors admits the caller.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListReviewItemsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListReviewItemsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/GetReviewItem:
+    post:
+      tags:
+        - QualityService
+      operationId: getReviewItem
+      summary: Returns an item of the inbox with its answer and the passages that the LLM read
+      description: |-
+        Returns an item of the inbox with its answer and the passages that the LLM read.
+
+        Errors: those of ListReviewItems; NOT_FOUND (REVIEW_ITEM_NOT_FOUND).
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetReviewItemRequest"
+            example:
+              knowledgeBase: handbook
+              id: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetReviewItemResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/UpdateReviewItem:
+    post:
+      tags:
+        - QualityService
+      operationId: updateReviewItem
+      summary: Resolves, dismisses or reopens an item, and can keep its question as a test
+      description: |-
+        Resolves, dismisses or reopens an item, and can keep its question as a test.
+
+        Errors: those of GetReviewItem and SetTestQuestions.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdateReviewItemRequest"
+            example:
+              knowledgeBase: handbook
+              id: ID
+              state: REVIEW_STATE_RESOLVED
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdateReviewItemResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/GetReviewSettings:
+    post:
+      tags:
+        - QualityService
+      operationId: getReviewSettings
+      summary: Returns whether the tenant logs answers, and who can review them
+      description: |-
+        Returns whether the tenant logs answers, and who can review them.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetReviewSettingsRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetReviewSettingsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/UpdateReviewSettings:
+    post:
+      tags:
+        - QualityService
+      operationId: updateReviewSettings
+      summary: Replaces the settings
+      description: |-
+        Replaces the settings. The log covers only later questions. Turning it off erases it, making it anonymous
+        erases its named entries, and a shorter retention applies to all. Repeat the call after an error.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdateReviewSettingsRequest"
+            example:
+              settings:
+                answerLog: ANSWER_LOG_ANONYMOUS
+                retentionDays: 14
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdateReviewSettingsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.QualityService/ListTestQuestions:
     post:
       tags:
@@ -8531,6 +8682,22 @@ components:
           items:
             type: integer
             format: int32
+        standaloneQuestion:
+          description: |-
+            A follow-up as the LLM rewrote it to stand alone, for the query of feedback. Empty if the earlier turns
+            may concern another knowledge base.
+          type: string
+    AnswerLog:
+      description: |-
+        Whether a tenant logs all questions and answers for review.
+
+        - `ANSWER_LOG_ANONYMOUS`: Without the user, the conversation and the time of day.
+      type: string
+      enum:
+        - ANSWER_LOG_UNSPECIFIED
+        - ANSWER_LOG_OFF
+        - ANSWER_LOG_ANONYMOUS
+        - ANSWER_LOG_NAMED
     AnswerOutcome:
       description: |-
         The outcome of a question.
@@ -8826,6 +8993,14 @@ components:
             Europe/Berlin, or an offset such as -08:00. Default: UTC.
           type: string
           maxLength: 64
+        announcedLog:
+          $ref: "#/components/schemas/AnswerLog"
+          description: |-
+            What you have told the user about the answer log. The log keeps no more than that, even if an admin has
+            changed the setting since. Default: the tenant's setting.
+        withAnswerToken:
+          description: Requests AskResponse.answerToken.
+          type: boolean
     AskResponse:
       description: At most one of `found`, `statement`, `end` and `step` is set.
       type: object
@@ -8857,6 +9032,11 @@ components:
           description: |-
             With found, and in the first message of a background answer: the id of the turn that
             conversationId saved.
+          type: string
+        answerToken:
+          description: |-
+            With end only, if the request sets withAnswerToken: a signed copy of the answer and its sources, which
+            the same caller can send to GiveFeedback for 24 hours. Empty if the answer is too long.
           type: string
     AssistantConfig:
       description: Settings of the chat assistant. They are not part of SearchResponse.applied.
@@ -12363,6 +12543,7 @@ components:
                       - REQUEST_INVALID
                       - RESEARCH_NOT_ALLOWED
                       - RESUME_TOKEN_INVALID
+                      - REVIEW_ITEM_NOT_FOUND
                       - REVISION_NOT_KEPT
                       - REVISION_NOT_REACHED
                       - SCIM_NAME_TAKEN
@@ -12731,6 +12912,11 @@ components:
         member:
           $ref: "#/components/schemas/Member"
           description: Set if the user is a member.
+        loggedQuestions:
+          description: The user's questions in a named answer log, and those of the answers that they shared by token.
+          type: array
+          items:
+            type: string
     ExportKnowledgeBaseRequest:
       type: object
       required:
@@ -13654,6 +13840,9 @@ components:
         research:
           description: "The setting retrieval.research: whether research mode is the default."
           type: boolean
+        answerLog:
+          $ref: "#/components/schemas/AnswerLog"
+          description: Set if the tenant logs answers. Tell users before they ask.
     GetBucketRequest:
       type: object
     GetBucketResponse:
@@ -14171,6 +14360,42 @@ components:
         publicKey:
           description: The Ed25519 public key in PEM (PKIX) format.
           type: string
+    GetReviewItemRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - id
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        id:
+          type: string
+          minLength: 1
+          maxLength: 64
+    GetReviewItemResponse:
+      type: object
+      properties:
+        item:
+          $ref: "#/components/schemas/ReviewItem"
+        answer:
+          $ref: "#/components/schemas/ReviewedAnswer"
+          description: |-
+            The latest shared answer whose sources the caller may read, or else such an answer to the same
+            question in the answer log. Unset if there is neither.
+        restricted:
+          description: As in ListReviewItemsResponse.
+          type: boolean
+    GetReviewSettingsRequest:
+      type: object
+    GetReviewSettingsResponse:
+      type: object
+      properties:
+        settings:
+          $ref: "#/components/schemas/ReviewSettings"
     GetScalingPlanRequest:
       type: object
       properties:
@@ -14428,6 +14653,17 @@ components:
           description: |-
             Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
             sources of the answer. Set it only with the user's consent.
+        answerToken:
+          description: |-
+            The answerToken of AskResponse. It records the sources of the answer, which decide who may review the
+            feedback.
+          type: string
+          maxLength: 131072
+        shareAnswerToken:
+          description: |-
+            Also shares the answer in answerToken. Set it only with the user's consent. To share it later, repeat the
+            call with the same requestId.
+          type: boolean
     GiveFeedbackResponse:
       type: object
       properties:
@@ -16507,6 +16743,43 @@ components:
         - LIST_ORDER_UNSPECIFIED
         - LIST_ORDER_OLDEST_FIRST
         - LIST_ORDER_NEWEST_FIRST
+    ListReviewItemsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        state:
+          $ref: "#/components/schemas/ReviewState"
+          description: "Default: OPEN."
+        pageSize:
+          description: "Maximum number of results per page. Default: 50."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 200
+        pageToken:
+          description: The nextPageToken of the previous page.
+          type: string
+          maxLength: 512
+    ListReviewItemsResponse:
+      type: object
+      properties:
+        items:
+          type: array
+          items:
+            $ref: "#/components/schemas/ReviewItem"
+        nextPageToken:
+          description: Token for the next page. Empty on the last page.
+          type: string
+        restricted:
+          description: The caller may not see all documents, and so gets only the items whose sources they may read.
+          type: boolean
     ListRevisionsRequest:
       type: object
       required:
@@ -19143,6 +19416,100 @@ components:
           maxLength: 256
     RetryDeadLetterResponse:
       type: object
+    ReviewItem:
+      description: A question with the feedback on it and the times it went unanswered, or one entry of the answer log.
+      type: object
+      properties:
+        id:
+          type: string
+        question:
+          description: Empty for feedback without a query.
+          type: string
+        state:
+          $ref: "#/components/schemas/ReviewState"
+        feedback:
+          description: "The latest feedback, newest first: one entry in a list, and up to 50 in GetReviewItem."
+          type: array
+          items:
+            $ref: "#/components/schemas/Feedback"
+        feedbackCount:
+          type: integer
+          format: int32
+        unansweredCount:
+          description: Number of searches and questions that found no answer.
+          type: string
+          format: int64
+        lastTime:
+          description: When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        user:
+          description: "In a named answer log: who asked."
+          type: string
+        outcome:
+          $ref: "#/components/schemas/AnswerOutcome"
+          description: "In the answer log: how the answer ended."
+        confidential:
+          description: Some editors who can read the test questions may not read this question.
+          type: boolean
+    ReviewSettings:
+      description: What the editors of a tenant's knowledge bases can review.
+      type: object
+      properties:
+        answerLog:
+          $ref: "#/components/schemas/AnswerLog"
+          description: "Default: OFF."
+        retentionDays:
+          description: "How many days a logged answer is kept, and one that was shared by its answerToken. Default: 30."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 365
+        restrictedEditors:
+          description: Editors who may not see all documents get the items whose recorded sources they may read.
+          type: boolean
+    ReviewState:
+      description: |-
+        The list of the inbox that an item is in.
+
+        - `REVIEW_STATE_OPEN`: A complaint or an unanswered question waits for a reviewer. A new one reopens its item.
+        - `REVIEW_STATE_HELPFUL`: Feedback with a rating of 4 or 5.
+        - `REVIEW_STATE_LOGGED`: An entry of the answer log.
+      type: string
+      enum:
+        - REVIEW_STATE_UNSPECIFIED
+        - REVIEW_STATE_OPEN
+        - REVIEW_STATE_RESOLVED
+        - REVIEW_STATE_DISMISSED
+        - REVIEW_STATE_HELPFUL
+        - REVIEW_STATE_LOGGED
+    ReviewedAnswer:
+      description: An answer that a user shared, or that the answer log has.
+      type: object
+      properties:
+        statements:
+          type: array
+          items:
+            $ref: "#/components/schemas/AnswerStatement"
+        passages:
+          description: |-
+            The first 200 passages that the LLM was given, which citations refer to. Their text is read from the
+            documents, so it is empty for changedDocuments.
+          type: array
+          items:
+            $ref: "#/components/schemas/Hit"
+        outcome:
+          $ref: "#/components/schemas/AnswerOutcome"
+        changedDocuments:
+          description: The documents of passages that have a newer version now.
+          type: array
+          items:
+            type: string
+        feedbackId:
+          description: The feedback that it was shared with. Empty if it comes from the answer log.
+          type: string
     Revision:
       description: A change to the searchable content of a knowledge base.
       type: object
@@ -21618,6 +21985,49 @@ components:
       properties:
         apiKey:
           $ref: "#/components/schemas/ApiKey"
+    UpdateReviewItemRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - id
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        id:
+          type: string
+          minLength: 1
+          maxLength: 64
+        state:
+          $ref: "#/components/schemas/ReviewState"
+          description: |-
+            OPEN, RESOLVED or DISMISSED. An item that is HELPFUL or LOGGED keeps its state.
+
+            Constraint in: 1, 2, 3.
+        testQuestion:
+          $ref: "#/components/schemas/TestQuestion"
+          description: A test question to keep. It replaces one with the same query, if the caller may list the test questions.
+    UpdateReviewItemResponse:
+      type: object
+    UpdateReviewSettingsRequest:
+      type: object
+      required:
+        - settings
+      properties:
+        settings:
+          $ref: "#/components/schemas/ReviewSettings"
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    UpdateReviewSettingsResponse:
+      type: object
+      properties:
+        settings:
+          $ref: "#/components/schemas/ReviewSettings"
     UpdateSignInPolicyRequest:
       type: object
       required:

@@ -165,10 +165,14 @@ func searchCounts(l *searchlog.Log, now time.Time, step time.Duration, n int) []
 	return out
 }
 
+func readsSharedQueries(h *nodev1.Header) bool {
+	return tenant.AllowsTenant(wire.GrantsOf(h), tenant.RoleAdmin)
+}
+
 // readQueries returns the log with the queries that a caller may read.
 func readQueries(ctx context.Context, searches *searchlog.Recorder, h *nodev1.Header) (searchlog.Log, error) {
 	l, err := searches.Read(ctx)
-	if tenant.AllowsTenant(wire.GrantsOf(h), tenant.RoleAdmin) {
+	if readsSharedQueries(h) {
 		l.IncludeShared()
 	}
 	return l, err
@@ -180,15 +184,19 @@ func (g *kbGrain) listUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		l, err := readQueries(ctx, searches, m.GetHeader())
 		out := &granaryv1.ListUnansweredQuestionsResponse{}
 		for _, q := range l.Unanswered() {
-			out.Questions = append(out.Questions, &granaryv1.UnansweredQuestion{
-				Query:    q.Query,
-				Searches: q.Searches,
-				Reports:  q.Reports,
-				LastTime: wire.Timestamp(q.Last),
-			})
+			out.Questions = append(out.Questions, unansweredProto(q))
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Unanswered{Unanswered: out}}, err
 	})
+}
+
+func unansweredProto(q searchlog.Question) *granaryv1.UnansweredQuestion {
+	return &granaryv1.UnansweredQuestion{
+		Query:    q.Query,
+		Searches: q.Searches,
+		Reports:  q.Reports,
+		LastTime: wire.Timestamp(q.Last),
+	}
 }
 
 func listFrequent(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
@@ -207,8 +215,34 @@ func listFrequent(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
+// searchLogFor returns where a search is counted. The question of an answer is left to [recordQuestion].
+func searchLogFor(m *nodev1.KnowledgeBaseCall, log retrieval.SearchLog) retrieval.SearchLog {
+	if m.GetHeader().GetForAnswer() {
+		return withoutQueries{log}
+	}
+	return log
+}
+
+type withoutQueries struct{ log retrieval.SearchLog }
+
+// Searched implements [retrieval.SearchLog].
+func (w withoutQueries) Searched(_ string, took time.Duration, _ bool) {
+	w.log.Searched("", took, true)
+}
+
+func recordQuestion(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	r := m.GetRecordQuestion()
+	g.ensureWork().searchLog.recorder().RecordAsked(searchlog.Asked{
+		Question:   r.GetQuestion(),
+		Unanswered: r.GetUnanswered(),
+		Shared:     r.GetShared(),
+		Anonymous:  r.GetAnonymous(),
+	})
+	g.reply(c, wire.DoneReply())
+}
+
 func recordDeclined(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.ensureWork().searchLog.recorder().RecordDeclined(m.GetRecordDeclined().GetQuestion())
+	g.ensureWork().searchLog.recorder().RecordAsked(searchlog.Asked{Unanswered: m.GetRecordDeclined().GetQuestion()})
 	g.reply(c, wire.DoneReply())
 }
 

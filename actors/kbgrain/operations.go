@@ -658,6 +658,27 @@ func newOperations() operationTable {
 			restricted: showsNoDocument,
 			scoped:     showsNoDocument,
 		},
+		key[nodev1.KnowledgeBaseCall_RecordQuestion](): { // likewise
+			kind:       kindRead,
+			handle:     onceCreated(recordQuestion),
+			restricted: showsNoDocument,
+			scoped:     showsNoDocument,
+		},
+		key[nodev1.KnowledgeBaseCall_ReadInbox](): {
+			kind:       kindRead,
+			handle:     onceCreated(readInbox),
+			resend:     grain.ResendRead,
+			restricted: ifRestrictedMayReview,
+		},
+		key[nodev1.KnowledgeBaseCall_ReviewFeedback](): { // not resent, because it could undo another review
+			kind:       kindWrite,
+			handle:     decided(decidedBy(evaluationOf, evaluation.decideReviewFeedback)),
+			restricted: filtersItself, // the gateway names only feedback that the caller may review
+		},
+		key[nodev1.KnowledgeBaseCall_ReviewUnanswered](): { // likewise
+			kind:   kindRead,
+			handle: onceCreated(reviewUnanswered),
+		},
 		key[nodev1.KnowledgeBaseCall_ListFrequent](): {
 			kind:   kindRead,
 			handle: onceCreated(listFrequent),

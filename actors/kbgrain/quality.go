@@ -173,14 +173,19 @@ func (ev evaluation) suggestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall)
 	})
 }
 
+func testQuestionOf(q *granaryv1.TestQuestion) kb.TestQuestion {
+	out := kb.TestQuestion{ID: q.GetId(), Query: q.GetQuery(), Phrase: q.GetPhrase()}
+	for _, d := range q.GetDocuments() {
+		out.Documents = append(out.Documents, d.GetId())
+	}
+	return out
+}
+
 func (ev evaluation) decideSetQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetSetTestQuestions()
 	questions := make([]kb.TestQuestion, len(r.GetQuestions()))
 	for i, q := range r.GetQuestions() {
-		questions[i] = kb.TestQuestion{ID: q.GetId(), Query: q.GetQuery(), Phrase: q.GetPhrase()}
-		for _, d := range q.GetDocuments() {
-			questions[i].Documents = append(questions[i].Documents, d.GetId())
-		}
+		questions[i] = testQuestionOf(q)
 	}
 	changed, err := ev.kb.Evaluation.SetTestQuestions(questions, r.GetArchived())
 	if err != nil {

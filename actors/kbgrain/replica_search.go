@@ -63,7 +63,7 @@ func (r *replica) newTarget(m *nodev1.KnowledgeBaseCall, request *retrieval.Requ
 	g.describeState(&t, r.reads.latest.GetInterimTimeLeft)
 
 	if countsInAnalytics(m) {
-		t.Log = replicaLog{r, t.Scope.UID}
+		t.Log = searchLogFor(m, replicaLog{r, t.Scope.UID})
 	}
 	ok := mirror.index.Select(&t)
 	return t, ok

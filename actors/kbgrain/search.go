@@ -232,7 +232,7 @@ func (s *searchCall) resolveConfig() bool {
 	s.target.Stale = s.stale
 
 	if countsInAnalytics(s.msg) {
-		s.target.Log = w.searchLog.recorder()
+		s.target.Log = searchLogFor(s.msg, w.searchLog.recorder())
 	}
 	return true
 }
@@ -253,7 +253,7 @@ func (s *searchCall) logSharedQuery() bool {
 		return true
 	}
 
-	if s.target.Log != nil {
+	if s.target.Log != nil && !s.msg.GetHeader().GetForAnswer() {
 		s.g.work.searchLog.recorder().RecordShared(s.msg.GetSearch().GetQuery(), answered)
 	}
 	s.call.Reply(

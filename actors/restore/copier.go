@@ -138,6 +138,10 @@ func (c *copier) copyEvent(ctx context.Context, e storeapi.Event) error {
 		for i := range ev.Seqs {
 			ev.Seqs[i] += c.shift
 		}
+	case *kb.FeedbackReviewed:
+		for i := range ev.Seqs {
+			ev.Seqs[i] += c.shift
+		}
 	case *kb.TestRunRecorded:
 		ev.Revision += c.shift
 	}

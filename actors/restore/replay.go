@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/tenantgrain"
+	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
@@ -236,10 +237,17 @@ func (r replayer) removeMember(ctx context.Context, e *tenant.MemberRemoved, rem
 		if _, err := history.EraseUser(ctx, kb.UserTarget(subject)); err != nil {
 			return err
 		}
+		if _, err := r.answerLog().EraseUser(ctx, kb.UserTarget(subject)); err != nil {
+			return err
+		}
 	}
 
 	_, err := r.askTenant(ctx, "", removal)
 	return err
+}
+
+func (r replayer) answerLog() answerlog.Store {
+	return answerlog.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
 }
 
 func (r replayer) eraseConversations(ctx context.Context) error {
@@ -254,6 +262,14 @@ func (r replayer) eraseConversations(ctx context.Context) error {
 		}
 		for _, c := range saved {
 			r.repeat(target, func() error { return history.Shorten(ctx, c.Turns, 0) })
+		}
+
+		logged, err := r.answerLog().ListOfUser(ctx, target)
+		if err != nil {
+			return err
+		}
+		if len(logged) > 0 {
+			r.repeat(target, func() error { return r.answerLog().Erase(ctx, logged...) })
 		}
 
 		keys, err := r.cfg.Conversations.ListEntries(ctx, r.tenant(), r.cfg.ConversationPrefix(target))

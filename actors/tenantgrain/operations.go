@@ -47,6 +47,8 @@ var operations = []operation{
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).importSettings),
 	define(kindRead, grain.ResendRead, query((*tenantGrain).getConversationSettings)),
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateConversationSettings),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getReviewSettings)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateReviewSettings),
 
 	// The tenant's lifecycle.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).describeTenant)).forOperators(),

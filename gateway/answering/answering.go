@@ -61,9 +61,10 @@ type Job struct {
 type Result struct {
 	End         *v1.AnswerEnd
 	FirstSearch *v1.SearchResponse // the only one that analytics have counted
+	Standalone  string             // see [prompts.Plan]
 }
 
-// Run answers the question.
+// Run answers the question. After an error, the result has no End.
 func (j *Job) Run(ctx context.Context) (Result, error) {
 	defer func() { j.LLM.metrics.AddTokens(j.Used.Input, j.Used.Output) }()
 
@@ -74,26 +75,27 @@ func (j *Job) Run(ctx context.Context) (Result, error) {
 	}
 
 	plan := j.LLM.Plan(ctx, j.question(""))
+	result := Result{FirstSearch: first, Standalone: plan.Standalone}
 
 	ranked, err := j.retrieve(ctx, first, plan.Queries)
 	if err != nil {
-		return Result{}, err
+		return result, err
 	}
 
 	assembled, err := j.assemble(ctx, plan, ranked, nil)
 	if err != nil {
-		return Result{}, err
+		return result, err
 	}
 
 	began := time.Now()
 	written, err := j.answer(ctx, plan, assembled)
 	if err != nil {
-		return Result{}, err
+		return result, err
 	}
 
-	end := j.check(plan, written)
-	j.LLM.metrics.Ended(end.GetOutcome(), time.Since(began))
-	return Result{End: end, FirstSearch: first}, nil
+	result.End = j.check(plan, written)
+	j.LLM.metrics.Ended(result.End.GetOutcome(), time.Since(began))
+	return result, nil
 }
 
 func (j *Job) question(instructions string) prompts.Question {

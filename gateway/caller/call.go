@@ -53,6 +53,7 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 		Grants:       grantProtos(c.Principal.Grants),
 		ScopedCaller: c.Principal.scopedCaller(),
 		Reader:       c.Principal.Reader,
+		ForAnswer:    c.ForAnswer,
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		h.RequiredRole = RequiredRole(cmp.Or(c.AsProcedure, info.Spec.Procedure))
@@ -132,6 +133,7 @@ type Call struct {
 	AsUser *v1.EndUser // applies to operations that have no as_user of their own
 
 	AsProcedure string // if set, knowledge bases require the role of this RPC instead of the call's own
+	ForAnswer   bool   // its searches leave their query out of analytics, which get it when the answer has ended
 
 	FailedTargets map[string]*apierror.Error // of a search in several knowledge bases, by name; for the audit log
 

@@ -439,6 +439,20 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetSharedAnswer": one(func(m *matrix) proto.Message {
 		return &granaryv1.GetSharedAnswerRequest{KnowledgeBase: m.kb, FeedbackId: "none"}
 	}),
+	"ListReviewItems": one(func(m *matrix) proto.Message {
+		return &granaryv1.ListReviewItemsRequest{KnowledgeBase: m.kb}
+	}),
+	"GetReviewItem": one(func(m *matrix) proto.Message {
+		return &granaryv1.GetReviewItemRequest{KnowledgeBase: m.kb, Id: "none"}
+	}),
+	"UpdateReviewItem": one(func(m *matrix) proto.Message {
+		state := granaryv1.ReviewState_REVIEW_STATE_RESOLVED
+		return &granaryv1.UpdateReviewItemRequest{KnowledgeBase: m.kb, Id: "none", State: state}
+	}),
+	"GetReviewSettings": one(func(*matrix) proto.Message { return &granaryv1.GetReviewSettingsRequest{} }),
+	"UpdateReviewSettings": one(func(*matrix) proto.Message {
+		return &granaryv1.UpdateReviewSettingsRequest{Settings: &granaryv1.ReviewSettings{}}
+	}),
 	"RenameConversation": one(func(*matrix) proto.Message {
 		return &granaryv1.RenameConversationRequest{ConversationId: matrixConversation, Title: "Plans"}
 	}),

@@ -504,6 +504,9 @@ func (m *matrix) owners() {
 		if strings.HasSuffix(string(rpc.Name()), "Answer") && strings.Contains(a.text, "ANSWER_NOT_FOUND") {
 			continue // stored answers belong to one caller, see package answerer
 		}
+		if strings.Contains(a.text, "REVIEW_ITEM_NOT_FOUND") {
+			continue // it was admitted to the inbox
+		}
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
 			continue // it was authorized, but the document is no dead letter
 		}

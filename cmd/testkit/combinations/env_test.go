@@ -78,6 +78,9 @@ func newTestEnv(t *testing.T, s *server, seed int, ownVectors bool) *testEnv {
 	s.CreateKB(t, env.kb) // of another tenant, whose text nobody here may get
 	s.AddText(t, env.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
 	env.connect()
+	env.check(env.admin.Quality.UpdateReviewSettings(env.Context(), &granaryv1.UpdateReviewSettingsRequest{
+		Settings: &granaryv1.ReviewSettings{AnswerLog: granaryv1.AnswerLog_ANSWER_LOG_NAMED, RestrictedEditors: true},
+	}))
 	env.check(env.admin.KBs.CreateKnowledgeBase(env.Context(), &granaryv1.CreateKnowledgeBaseRequest{
 		KnowledgeBaseId: env.kb,
 		Config:          config,

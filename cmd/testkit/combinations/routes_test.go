@@ -139,6 +139,13 @@ var routes = []route{
 		path: rpc + "QualityService/GetSharedAnswer",
 		body: `{"knowledgeBase": "{kb}", "feedbackId": "{shared}"}`,
 	},
+	{name: "inbox", sampled: true, path: rpc + "QualityService/ListReviewItems", body: `{"knowledgeBase": "{kb}"}`},
+	{
+		name:    "inbox item", // of the question "dossier", with its shared or logged answer
+		sampled: true,
+		path:    rpc + "QualityService/GetReviewItem",
+		body:    `{"knowledgeBase": "{kb}", "id": "c8ec03ed9ce7765f29aa574e"}`,
+	},
 	{
 		name: "export",
 		path: rpc + "ArchiveService/ExportKnowledgeBase",

@@ -64,6 +64,9 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 		return s.sendCourtesy(ctx, req, reply, send)
 	}
 
+	req.AnnouncedLog = s.chooseLog(ctx, req)
+	caller.FromContext(ctx).ForAnswer = true
+
 	respond := func(ctx context.Context, run *backgroundRun, send func(*v1.AskResponse) error) error {
 		done, err := s.admit(ctx, req, send)
 		if err != nil {

@@ -2,13 +2,10 @@ package answers
 
 import (
 	"context"
-	"encoding/json"
 
-	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // ForSearch implements search.Answers.
@@ -53,28 +50,4 @@ func (s ForSearch) FilterShared(ctx context.Context, knowledgeBase string, feedb
 		return nil, nil
 	}
 	return s.history(ctx).FilterShared(ctx, knowledgeBase, feedbackIDs)
-}
-
-// SharedAnswer implements search.Answers.
-func (s ForSearch) SharedAnswer(ctx context.Context, knowledgeBase, feedbackID string) (string, error) {
-	if s.cfg.Conversations == nil {
-		return "", nil
-	}
-	data, err := s.history(ctx).SharedAnswer(ctx, knowledgeBase, feedbackID)
-	if data == "" || err != nil {
-		return "", err
-	}
-
-	stored := make([]storedTurn, 1)
-	if err := json.Unmarshal([]byte(data), &stored[0]); err != nil {
-		return "", err
-	}
-
-	// A source may be in another knowledge base, in which it is enough to be a viewer.
-	reader := *caller.FromContext(ctx)
-	reader.AsProcedure = granaryv1connect.DocumentServiceGetDocumentProcedure
-	if err := answers(s).dropUnreadableAnswers(caller.WithCall(ctx, &reader), stored, nil); err != nil {
-		return "", err
-	}
-	return stored[0].Answer, nil
 }

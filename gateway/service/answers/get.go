@@ -53,6 +53,7 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 // encodeWhole returns a turn whose answer is the message whole, and the stored form of that turn. It reduces the hits
 // of whole to the cited places.
 func encodeWhole(whole *v1.GetAnswerResponse, sources map[string]int64) (storedTurn, string, error) {
+	read := passagesOf(whole.GetFound().GetHits())
 	whole.Found = citedPlaces(whole)
 	message, err := protojson.Marshal(whole)
 	if err != nil {
@@ -64,8 +65,13 @@ func encodeWhole(whole *v1.GetAnswerResponse, sources map[string]int64) (storedT
 		Documents: slices.Sorted(maps.Keys(sources)),
 		Versions:  sources,
 		Asked:     whole.GetCreateTime().AsTime(),
+		Read:      read,
 	}
 	data, err := json.Marshal(turn)
+	if len(data) > maxSavedAnswerBytes { // its user needs only the answer
+		turn.Read = nil
+		data, err = json.Marshal(turn)
+	}
 	return turn, string(data), err
 }
 

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/principal"
@@ -44,6 +45,8 @@ type storedTurn struct {
 	Cited map[string]int64 `json:"cited,omitempty"`
 	// Passages has the first places that the answer cites. Up to release 0.6.0, they were not stored.
 	Passages []answering.Citation `json:"passages,omitempty"`
+	// Read has all passages that the LLM was given, for the reviewers of a turn that its user shares.
+	Read []answerlog.Passage `json:"read,omitempty"`
 }
 
 func newTurn(question string) storedTurn {

@@ -16,6 +16,7 @@ type answerStream struct {
 	req     *v1.AskRequest
 	run     *backgroundRun // may be nil
 	send    func(*v1.AskResponse) error
+	log     v1.AnswerLog // see [answers.chooseLog]
 
 	saved   savedQuestion
 	history []storedTurn
@@ -52,7 +53,7 @@ func (a *answerStream) Step(step *v1.ResearchStep) error {
 // answers would make them unknown.
 func (a *answerStream) Assembled(ctx context.Context, c *answering.Context) error {
 	var sets map[string]int64
-	if c.HasFacets && (a.req.GetStore() || a.saved.turn != "") {
+	if c.HasFacets && (a.req.GetStore() || a.saved.turn != "" || a.isReviewable()) {
 		sets = a.answers.documentSetsOf(ctx, a.req, c.Found())
 	}
 	a.sources = sourcesOf(c.Evidence, sets, a.history)

@@ -54,7 +54,7 @@ func (s answers) answer(
 	}
 
 	s.cfg.OnConsumption.Record(caller.FromContext(ctx).Principal.Tenant, began, storeapi.MeterAnswers, 1)
-	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
+	return send(end)
 }
 
 // write sends all but the end of an answer, and stores it.
@@ -63,9 +63,16 @@ func (s answers) write(
 	job *answering.Job,
 	run *backgroundRun,
 	send func(*v1.AskResponse) error,
-) (*v1.AnswerEnd, error) {
+) (end *v1.AskResponse, _ error) {
 	req := job.Request
-	stream := &answerStream{answers: s, req: req, run: run, send: send, turn: newTurn(req.GetQuestion())}
+	stream := &answerStream{
+		answers: s,
+		req:     req,
+		run:     run,
+		send:    send,
+		log:     req.GetAnnouncedLog(),
+		turn:    newTurn(req.GetQuestion()),
+	}
 	defer func() { stream.saved.replacement.rollBack(ctx) }()
 	if err := stream.open(ctx); err != nil {
 		return nil, err
@@ -75,14 +82,16 @@ func (s answers) write(
 	job.Listener = stream
 	result, err := job.Run(ctx)
 	if err != nil {
+		stream.recordQuestion(ctx, result)
 		return nil, err
 	}
 
-	if result.End.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
-		s.recordDeclined(ctx, req.GetQuestion(), countedAsAnswered(req, result.FirstSearch))
-	}
+	// Storing comes last, because it drops the passages that are not cited.
+	result.End.StandaloneQuestion = stream.standaloneQuestion(result)
+	token := stream.offerForReview(ctx, result)
+	stream.recordQuestion(ctx, result)
 	stream.store(ctx, result.End)
-	return result.End, nil
+	return &v1.AskResponse{Item: &v1.AskResponse_End{End: result.End}, AnswerToken: token}, nil
 }
 
 // earlierTurns returns the turns that the LLM reads, and the passages that the last of them cites.

@@ -111,6 +111,14 @@ func (s knowledgeBases) GetAssistant(
 	req *v1.GetAssistantRequest,
 ) (*v1.GetAssistantResponse, error) {
 	assistant, err := s.ReadAssistant(ctx, req.GetKnowledgeBase())
+	if err := rpc.Check(assistant.GetShown(), err); err != nil {
+		return nil, err
+	}
+
+	settings, err := s.ReadReviewSettings(ctx)
+	if settings.GetAnswerLog() > v1.AnswerLog_ANSWER_LOG_OFF {
+		assistant.Shown.AnswerLog = settings.GetAnswerLog()
+	}
 	return assistant.GetShown(), err
 }
 

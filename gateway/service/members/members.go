@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/membertoken"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
@@ -166,7 +167,12 @@ func (s members) eraseChatHistory(ctx context.Context, subject string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
 	defer cancel()
 	history := chathistory.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
-	if _, err := history.EraseUser(ctx, kb.UserTarget(subject)); err != nil {
+	_, err := history.EraseUser(ctx, kb.UserTarget(subject))
+	if err == nil {
+		log := answerlog.Store{Entries: history.Entries, Tenant: history.Tenant}
+		_, err = log.EraseUser(ctx, kb.UserTarget(subject))
+	}
+	if err != nil {
 		s.Log.WarnContext(ctx, "failed to erase the conversations of a removed member", "error", err)
 		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
 			"The member was removed, but their conversations could not be erased. Run: granary user erase %s", subject)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service/review"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -21,12 +21,17 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 		return nil, err
 	}
 
-	// The turn is checked first, so that a refusal records nothing.
+	// The answer is checked first, so that a refusal records nothing.
 	var shared chathistory.Turn
 	if req.GetShareAnswer() != nil {
 		if shared, err = s.answers.FindAnsweredTurn(ctx, req.GetShareAnswer()); err != nil {
 			return nil, err
 		}
+	}
+	record := s.answers.OpenToken(ctx, req.GetAnswerToken())
+	if record == nil && req.GetShareAnswerToken() {
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
+			"The answer cannot be shared, because it is not yours or is over 24 hours old. Send the feedback without it.")
 	}
 
 	give := &nodev1.KnowledgeBaseCall_GiveFeedback{GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}
@@ -42,6 +47,14 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 			return nil, err
 		}
 		given.AnswerShared = true
+	}
+	if record != nil {
+		if !req.GetShareAnswerToken() {
+			record.Question, record.Answer, record.Passages = "", nil, nil
+		}
+		if err := s.answers.Attach(ctx, *record, id, given.GetId()); err != nil {
+			return nil, err
+		}
 	}
 	return &v1.GiveFeedbackResponse{Feedback: given}, nil
 }
@@ -97,17 +110,21 @@ func (s qualities) GetSharedAnswer(
 		return nil, err
 	}
 
-	data, err := s.answers.SharedAnswer(ctx, id, req.GetFeedbackId())
+	var isReadable bool
+	record, err := s.answers.SharedRecord(ctx, id, req.GetFeedbackId())
+	if record != nil {
+		isReadable, err = s.answers.NewSourceReader().MayRead(ctx, record)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if data == "" {
+	if !isReadable {
 		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
 			"The answer is not available. It was not shared, was deleted, or used a document that you may not read.")
 	}
 
-	answer := &v1.GetAnswerResponse{}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(data), answer); err != nil {
+	answer, err := review.DecodeAnswer(record)
+	if err != nil {
 		return nil, err
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/service/review"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -11,6 +12,7 @@ import (
 // qualities serves granary.v1.QualityService.
 type qualities struct {
 	Searcher
+	review.Service
 	answers Answers
 }
 

@@ -5,6 +5,8 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/gateway/service/review"
+	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/chathistory"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -12,6 +14,8 @@ import (
 
 // Answers writes answers for tests, and keeps those that users share with their feedback.
 type Answers interface {
+	review.Answers
+
 	// Ask admits a question, and answers it.
 	Ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error
 
@@ -19,14 +23,15 @@ type Answers interface {
 	FindAnsweredTurn(ctx context.Context, name *v1.SharedTurn) (chathistory.Turn, error)
 	// Share attaches the answer of a turn to feedback.
 	Share(ctx context.Context, turn chathistory.Turn, knowledgeBase, feedbackID string) error
-	// FilterShared returns the ids of the feedback that has an answer.
-	FilterShared(ctx context.Context, knowledgeBase string, feedbackIDs []string) ([]string, error)
-	// SharedAnswer returns that answer as JSON, or "" if there is none whose sources the caller may read.
-	SharedAnswer(ctx context.Context, knowledgeBase, feedbackID string) (string, error)
+
+	// OpenToken returns the record in one of the caller's answer tokens, or nil if it is invalid or has expired.
+	OpenToken(ctx context.Context, token string) *answerlog.Record
+	// Attach keeps a record with feedback.
+	Attach(ctx context.Context, r answerlog.Record, knowledgeBase, feedbackID string) error
 }
 
 // Register adds the services to the server of tenants.
-func Register(s *connect.Server, searcher Searcher, answers Answers) {
+func Register(s *connect.Server, searcher Searcher, answers Answers, inbox review.Service) {
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{searcher, answers})
-	granaryv1connect.RegisterQualityServiceHandler(s, qualities{searcher, answers})
+	granaryv1connect.RegisterQualityServiceHandler(s, qualities{searcher, inbox, answers})
 }

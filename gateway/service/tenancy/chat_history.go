@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -47,10 +48,39 @@ func (b *base) exportChatHistory(ctx context.Context, user string) ([]*v1.Stored
 	return out, nil
 }
 
-// eraseChatHistory erases a user's saved conversations, and returns their number.
+// eraseChatHistory erases a user's saved conversations and logged answers, and returns their number.
 func (b *base) eraseChatHistory(ctx context.Context, user string) (int, error) {
 	if b.cfg.Conversations == nil {
 		return 0, nil
 	}
-	return b.chatHistory(ctx).EraseUser(ctx, kb.UserTarget(user))
+
+	saved, err := b.chatHistory(ctx).EraseUser(ctx, kb.UserTarget(user))
+	if err != nil {
+		return 0, err
+	}
+	logged, err := b.answerLog(ctx).EraseUser(ctx, kb.UserTarget(user))
+	return saved + logged, err
+}
+
+func (b *base) answerLog(ctx context.Context) answerlog.Store {
+	return answerlog.Store{Entries: b.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
+}
+
+// exportAnswerLog returns the questions that are kept for review under a user's name.
+func (b *base) exportAnswerLog(ctx context.Context, user string) (questions []string, _ error) {
+	if b.cfg.Conversations == nil {
+		return nil, nil
+	}
+
+	keys, err := b.answerLog(ctx).ListOfUser(ctx, kb.UserTarget(user))
+	for _, key := range keys {
+		record, err := b.answerLog(ctx).Get(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		if record != nil && record.Question != "" {
+			questions = append(questions, record.Question)
+		}
+	}
+	return questions, err
 }

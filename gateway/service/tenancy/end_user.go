@@ -76,6 +76,12 @@ func (s erasures) exportSubject(ctx context.Context, subject string, out *v1.Exp
 			return err
 		}
 		out.Conversations = slices.Concat(out.Conversations, stored, saved)
+
+		logged, err := s.exportAnswerLog(ctx, user)
+		if err != nil {
+			return err
+		}
+		out.LoggedQuestions = append(out.LoggedQuestions, logged...)
 	}
 
 	var mu sync.Mutex

@@ -58,6 +58,20 @@ func citationPrefix(resource string) string {
 	return prefix
 }
 
+// secondCitation ends the key of the citation of [AnyDocument] that follows the text.
+const secondCitation = "-2"
+
+// CitationKeys returns the keys of the entries by which [Store.Put] lets an answer cite some documents.
+func CitationKeys(key string, documents []string) (keys []string) {
+	for _, name := range documents {
+		citation := citationPrefix(name) + digest(key)
+		if keys = append(keys, citation); strings.Contains(name, anyDocument) {
+			keys = append(keys, citation+secondCitation)
+		}
+	}
+	return keys
+}
+
 // Put stores an answer that cites the documents with these resource names. One of them may have been erased
 // meanwhile, so the caller checks them afterwards.
 func (s Store) Put(ctx context.Context, key, text string, documents []string, ttl time.Duration) error {
@@ -82,7 +96,7 @@ func (s Store) Put(ctx context.Context, key, text string, documents []string, tt
 		if !strings.Contains(name, anyDocument) {
 			continue
 		}
-		second := citationPrefix(name) + digest(key) + "-2"
+		second := citationPrefix(name) + digest(key) + secondCitation
 		if err := s.Entries.PutEntry(ctx, s.Tenant, second, []byte(key), ttl+time.Hour); err != nil {
 			return err
 		}

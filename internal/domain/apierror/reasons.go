@@ -111,6 +111,7 @@ const (
 	ReasonTestSetFull           = "TEST_SET_FULL"
 	ReasonTestSetEmpty          = "TEST_SET_EMPTY"
 	ReasonTestRunNotFound       = "TEST_RUN_NOT_FOUND"
+	ReasonReviewItemNotFound    = "REVIEW_ITEM_NOT_FOUND"
 	ReasonDraftNotFound         = "DRAFT_NOT_FOUND"
 	ReasonDraftExists           = "DRAFT_EXISTS"
 	ReasonDraftEmpty            = "DRAFT_EMPTY"

@@ -165,6 +165,7 @@ func samples() []kb.Event {
 			Results: []kb.TestResult{{Question: "q2", Rank: 1}},
 		},
 		&kb.FeedbackErased{Seqs: []int64{3, 7}},
+		&kb.FeedbackReviewed{Seqs: []int64{3, 7}, Review: kb.ReviewResolved},
 		&kb.FeedbackGiven{
 			Feedback: kb.Feedback{
 				ID:       "f",

@@ -286,6 +286,7 @@ func Events() []Event {
 		&DocumentDeleted{},
 		&FeedbackGiven{},
 		&FeedbackErased{},
+		&FeedbackReviewed{},
 		&GenerationBegun{},
 		&DocumentBuilt{},
 		&GenerationPaused{},

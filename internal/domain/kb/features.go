@@ -79,6 +79,8 @@ const (
 	FeatureSCIMRole
 	FeatureHandovers
 
+	FeatureReview
+
 	FeatureLiveRestore
 
 	featureCount
@@ -174,6 +176,8 @@ var features = [featureCount]struct {
 		FormatEighth,
 		"keeping grants with the earlier holder of an address, and `--require-scim`",
 	},
+
+	FeatureReview: {FormatEighth, "resolving items of the inbox, and the answer log"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -87,7 +87,8 @@ type FeedbackMark struct {
 	Rating   uint8        `json:"rating,omitempty"`
 	Document string       `json:"document,omitempty"`
 	// Erased marks keep their position, so that a replay of the tombstones gives the same state.
-	Erased bool `json:"erased,omitempty"`
+	Erased bool   `json:"erased,omitempty"`
+	Review Review `json:"review,omitempty"`
 }
 
 // GiveFeedback decides to record feedback. Feedback from an archive may refer to a deleted document.
@@ -149,7 +150,15 @@ func (ev *Evaluation) apply(seq int64, at time.Time, e Event) {
 		if len(ev.feedback) >= MaxFeedback {
 			ev.feedback = ev.feedback[1:] // not shifted in place: a snapshot may be reading the slice
 		}
-		ev.feedback = append(ev.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document, e.IsErased()})
+		ev.feedback = append(ev.feedback, FeedbackMark{
+			Seq:      seq,
+			Kind:     e.Kind,
+			Rating:   uint8(e.Rating),
+			Document: e.Document,
+			Erased:   e.IsErased(),
+		})
+	case *FeedbackReviewed:
+		ev.applyReview(e)
 	case *FeedbackErased:
 		ev.feedback = slices.Clone(ev.feedback)
 		for i, m := range ev.feedback {

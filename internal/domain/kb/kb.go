@@ -207,7 +207,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FolderRuleSet:
 		k.applyFolderRule(seq, e)
-	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
+	case *FeedbackGiven, *FeedbackErased, *FeedbackReviewed, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
 	case *TableRead:
 		k.applyTableRead(e)

@@ -118,7 +118,7 @@ func (ev *Evaluation) ContentRevision() int64 { return ev.owner.revision - ev.re
 // countRemarks counts consecutive feedback and test events.
 func (ev *Evaluation) countRemarks(e Event) {
 	switch e.(type) {
-	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
+	case *FeedbackGiven, *FeedbackErased, *FeedbackReviewed, *TestQuestionsChanged, *TestRunRecorded:
 		ev.remarks++
 	default:
 		ev.remarks = 0

@@ -18,6 +18,11 @@ func Unanswered(f kb.Feedback) bool {
 	return f.Query != "" && (f.Kind == kb.FeedbackMissing || f.Document == "" && f.Rating <= badRating)
 }
 
+// IsHelpful reports whether feedback needs no review.
+func IsHelpful(m kb.FeedbackMark) bool {
+	return m.Rating >= goodRating && m.Kind != kb.FeedbackWrong && m.Kind != kb.FeedbackMissing
+}
+
 // Suggest derives new test questions from feedback, which must be ordered newest first. The latest
 // feedback on each hit counts, and a document is expected if any of its hits was rated well.
 func Suggest(feedback []kb.Feedback, set []kb.TestQuestion) []kb.TestQuestion {

@@ -137,6 +137,7 @@ func Events() []kb.Event {
 		&LLMSet{}, &LLMRemoved{},
 		&IdentityProviderSet{}, &IdentityProviderRemoved{},
 		&ConversationRetentionSet{},
+		&ReviewSettingsSet{},
 		&AppConnected{}, &AppTokenRotated{}, &AppDisconnected{},
 		&AccountsReported{},
 		&FileAdded{}, &FileDeleteRequested{}, &FileDeleted{}, &FilesDue{},

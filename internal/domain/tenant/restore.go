@@ -31,6 +31,9 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	if from.version > 0 {
 		events = append(events, &Configured{Config: from.config, Version: t.version + 1})
 	}
+	if from.review != (ReviewSettings{}) {
+		events = append(events, &ReviewSettingsSet{from.review})
+	}
 	if from.conversationDays != nil {
 		events = append(events, &ConversationRetentionSet{Days: *from.conversationDays})
 	}

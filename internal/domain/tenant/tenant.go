@@ -38,6 +38,7 @@ type Tenant struct {
 	llm        *LLM // nil: the server's LLM answers
 
 	conversationDays *int32 // nil: the default; never changed in place
+	review           ReviewSettings
 
 	tombstones    []KBEntry      // recently unregistered entries, for pagination; not in snapshots
 	deletingFiles []DeletingFile // files that are being deleted
@@ -227,6 +228,8 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 		t.config, t.version = e.Config, e.Version
 	case *ConversationRetentionSet:
 		t.conversationDays = new(e.Days)
+	case *ReviewSettingsSet:
+		t.review = e.ReviewSettings
 	case *AccountsReported:
 		t.accounts = t.accounts.with(e)
 	case *KBRegistered:
@@ -299,7 +302,8 @@ type image struct {
 
 	RequireSecondFactor bool `json:"require_second_factor,omitempty"`
 
-	ConversationDays *int32 `json:"conversation_days,omitempty"`
+	ConversationDays *int32         `json:"conversation_days,omitempty"`
+	Review           ReviewSettings `json:"review,omitzero"`
 
 	IdentityProvider *IdentityProvider `json:"identity_provider,omitempty"`
 	SSOPolicy        SSOPolicy         `json:"sso_policy,omitzero"`
@@ -336,6 +340,7 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 		FilesDue:   t.filesDue,
 	}
 	im.ConversationDays = t.conversationDays
+	im.Review = t.review
 	im.Accounts = t.accounts
 	im.RequireSecondFactor = t.members.requireSecondFactor
 	im.IdentityProvider = t.sso.provider
@@ -376,6 +381,7 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 		filesDue:      im.FilesDue,
 	}
 	t.conversationDays = im.ConversationDays
+	t.review = im.Review
 	t.accounts = im.Accounts
 	t.members.requireSecondFactor = im.RequireSecondFactor
 	t.sso.provider = im.IdentityProvider

@@ -23,13 +23,15 @@ func NewTestAnswersCmd(a *cmdutil.App) *cobra.Command {
 expected document, and the tokens used. Each mode is recorded as a test run, unless the questions
 come from a file. See "granary kb compare" for its format.`,
 		Example: `  granary kb test-answers handbook
-  granary kb test-answers handbook --questions questions.csv --research=false`,
+  granary kb test-answers handbook --questions questions.csv --research=false --fail-if-wrong`,
 		Args: cmdutil.ArgRange(1, []string{"NAME"}),
 	}
 	file := cmd.Flags().String("questions", "", "`file` with up to 200 test questions, or - for standard input")
 	research := cmd.Flags().Bool("research", false,
 		"test only research mode, or with --research=false only the default mode")
 	label := cmd.Flags().String("label", "", "label of the test runs")
+	strict := cmd.Flags().Bool("fail-if-wrong", false,
+		"exit with 1 if any answer lacks its phrase or cites no expected document")
 	set := cmdutil.AddSettings(cmd, "retrieval.", cmdutil.ExpandContextSetting, cmdutil.SecondSearchSetting)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.TestAnswersRequest{
@@ -45,10 +47,16 @@ come from a file. See "granary kb compare" for its format.`,
 			}
 			req.Questions = questionProtos(list)
 		}
+
+		modes := []bool{false, true}
 		if cmd.Flags().Changed("research") {
-			return testAnswers(ctx, s, out, req, *research)
+			modes = []bool{*research}
 		}
-		return testAnswers(ctx, s, out, req, false, true)
+		scores, err := testAnswers(ctx, s, out, req, modes)
+		if err != nil || !*strict {
+			return err
+		}
+		return failIfWrong(scores)
 	})
 	return cmd
 }
@@ -70,8 +78,8 @@ func testAnswers(
 	s *cmdutil.Session,
 	out *output.Printer,
 	req *granaryv1.TestAnswersRequest,
-	modes ...bool,
-) error {
+	modes []bool,
+) (scores []*granaryv1.AnswerScore, _ error) {
 	var rows [][]output.Cell
 	for _, research := range modes {
 		mode := "default"
@@ -80,9 +88,13 @@ func testAnswers(
 		}
 		stream, err := s.Quality.TestAnswers(ctx, req)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		err = cmdutil.ReceiveAll(stream, func(m *granaryv1.TestAnswersResponse) error {
+			if m.GetResult() != nil {
+				scores = append(scores, m.GetResult().GetAnswer())
+			}
+
 			switch {
 			case out.JSON:
 				return out.Message(m)
@@ -97,13 +109,27 @@ func testAnswers(
 			return nil
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if !out.JSON {
 		out.Table([]string{"MODE", "PHRASE PRESENT", "DOCUMENT CITED", "TOKENS"}, rows)
 	}
-	return out.WriteErr
+	return scores, out.WriteErr
+}
+
+func failIfWrong(scores []*granaryv1.AnswerScore) error {
+	var wrong int
+	for _, a := range scores {
+		if a.GetPhrasesPresent() < a.GetPhrasesExpected() || a.GetDocumentsCited() < a.GetDocumentsExpected() {
+			wrong++
+		}
+	}
+
+	if wrong == 0 {
+		return nil
+	}
+	return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d answers failed their test", wrong, len(scores))}
 }
 
 func scoreTexts(a *granaryv1.AnswerScore) (phrases, documents, tokens string) {

@@ -41,6 +41,7 @@ type Question struct {
 	Searches int64     `json:"searches,omitempty"`
 	Reports  int64     `json:"reports,omitempty"` // by feedback
 	Last     time.Time `json:"last"`
+	Review   kb.Review `json:"review,omitempty"`
 }
 
 // Log holds the search statistics. Its JSON is the stored format.
@@ -63,8 +64,10 @@ func (l *Log) Sum(from time.Time, span time.Duration) (sum Count) {
 	return sum
 }
 
-// Unanswered lists the questions, the most frequent first.
-func (l *Log) Unanswered() []Question { return l.Questions.sorted() }
+// Unanswered lists the questions that no reviewer has closed, the most frequent first.
+func (l *Log) Unanswered() []Question {
+	return slices.DeleteFunc(l.Questions.sorted(), func(q Question) bool { return q.Review != kb.ReviewOpen })
+}
 
 // IncludeShared adds [Log.Shared] to the other queries.
 func (l *Log) IncludeShared() {
@@ -110,11 +113,21 @@ func (t tally) with(key string, q Question) tally {
 		if was.Last.After(q.Last) {
 			q.Last = was.Last
 		}
+		if q.Review != was.Review { // it went unanswered again
+			q.Review = kb.ReviewOpen
+		}
 	}
 	if t[key] = q; len(t) > 2*MaxQuestions { // amortized, to keep searches cheap
 		t.prune()
 	}
 	return t
+}
+
+func (t tally) review(key string, review kb.Review) {
+	if q, ok := t[key]; ok {
+		q.Review = review
+		t[key] = q
+	}
 }
 
 // prune keeps the most frequent questions in half of the capacity and the newest in the other
@@ -158,6 +171,9 @@ func (l *Log) expire(now time.Time) {
 		maps.DeleteFunc(t, func(_ string, q Question) bool { return q.Last.Before(oldest) })
 	}
 }
+
+// Key returns what the queries that count as one have in common.
+func Key(query string) string { return kb.QuestionKey(truncateQuery(query)) }
 
 // truncateQuery returns the stored form of a query. Control characters, which take six bytes in
 // JSON, become spaces. The copy releases the memory of a long query.

@@ -70,14 +70,34 @@ func (r *Recorder) RecordShared(query string, answered bool) {
 	})
 }
 
-// RecordDeclined records that the LLM found no answer in the hits of a search that was counted as answered.
-func (r *Recorder) RecordDeclined(query string) {
-	q := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}
-	key := kb.QuestionKey(q.Query)
+// Asked is a question whose answer has ended. [Recorder.Searched] has counted its search without a query.
+type Asked struct {
+	Question   string // as it was typed
+	Unanswered string // the standalone question, if it got no answer
+	Shared     bool   // see [Log.Shared]
+	Anonymous  bool   // with the audit log, its time of day would name the user
+}
+
+// RecordAsked records a question by its outcome.
+func (r *Recorder) RecordAsked(a Asked) {
+	now := r.cfg.Now()
+	add := func(t tally, query string) tally {
+		q := Question{Query: truncateQuery(query), Searches: 1, Last: now}
+		if a.Anonymous {
+			q.Last = now.Truncate(24 * time.Hour)
+		}
+		return t.with(kb.QuestionKey(q.Query), q)
+	}
 
 	r.update(func(l *Log) {
-		l.Questions = l.Questions.with(key, q)
-		l.count(hourOf(q.Last), Count{Unanswered: 1})
+		if a.Shared {
+			l.Shared = add(l.Shared, a.Unanswered)
+		} else {
+			l.Queries, l.Questions = add(l.Queries, a.Question), add(l.Questions, a.Unanswered)
+		}
+		if a.Unanswered != "" {
+			l.count(hourOf(now), Count{Unanswered: 1})
+		}
 	})
 }
 
@@ -124,12 +144,37 @@ func (r *Recorder) Read(ctx context.Context) (l Log, err error) {
 // Save stores the pending counts and removes the given questions. On failure, the counts become
 // pending again.
 func (r *Recorder) Save(ctx context.Context, forget ...string) error {
+	if len(forget) == 0 {
+		return r.save(ctx, nil)
+	}
+	return r.save(ctx, func(l *Log) {
+		for _, query := range forget {
+			key := Key(query)
+			delete(l.Questions, key)
+			delete(l.Queries, key)
+			delete(l.Shared, key)
+		}
+	})
+}
+
+// Review stores the review of an unanswered question, with shared also in [Log.Shared].
+func (r *Recorder) Review(ctx context.Context, query string, review kb.Review, shared bool) error {
+	return r.save(ctx, func(l *Log) {
+		l.Questions.review(Key(query), review)
+		if shared {
+			l.Shared.review(Key(query), review)
+		}
+	})
+}
+
+// save stores the pending counts, and what edit makes of the whole log. edit may be nil.
+func (r *Recorder) save(ctx context.Context, edit func(*Log)) error {
 	more, closed := Log{}, false
 	err := r.withStoreLock(ctx, func() error {
-		if more, closed = r.takePending(); closed || more.empty() && len(forget) == 0 {
+		if more, closed = r.takePending(); closed || more.empty() && edit == nil {
 			return nil
 		}
-		return r.store(ctx, more, forget)
+		return r.store(ctx, more, edit)
 	})
 	if err != nil {
 		since, _ := r.takePending() // also resets the timer, which may have fired
@@ -185,7 +230,7 @@ func (r *Recorder) load(ctx context.Context) (l Log, err error) {
 	return l, err
 }
 
-func (r *Recorder) store(ctx context.Context, more Log, forget []string) error {
+func (r *Recorder) store(ctx context.Context, more Log, edit func(*Log)) error {
 	if err := r.cfg.MayWrite(ctx); err != nil {
 		return err
 	}
@@ -195,12 +240,10 @@ func (r *Recorder) store(ctx context.Context, more Log, forget []string) error {
 	}
 	l.add(more)
 	l.prune()
-	for _, query := range forget {
-		key := kb.QuestionKey(truncateQuery(query))
-		delete(l.Questions, key)
-		delete(l.Queries, key)
-		delete(l.Shared, key)
+	if edit != nil {
+		edit(&l)
 	}
+
 	var data bytes.Buffer
 	encoder := json.NewEncoder(&data)
 	encoder.SetEscapeHTML(false) // otherwise queries with markup could exceed the value size limit

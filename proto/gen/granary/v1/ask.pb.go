@@ -151,9 +151,14 @@ type AskRequest struct {
 	ClientData string `protobuf:"bytes,323,opt,name=client_data,json=clientData,proto3" json:"client_data,omitempty"`
 	// The user's time zone, which decides what "today" and "yesterday" mean: an IANA name such as
 	// Europe/Berlin, or an offset such as -08:00. Default: UTC.
-	TimeZone      string `protobuf:"bytes,80,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TimeZone string `protobuf:"bytes,80,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	// What you have told the user about the answer log. The log keeps no more than that, even if an admin has
+	// changed the setting since. Default: the tenant's setting.
+	AnnouncedLog AnswerLog `protobuf:"varint,14,opt,name=announced_log,json=announcedLog,proto3,enum=granary.v1.AnswerLog" json:"announced_log,omitempty"`
+	// Requests AskResponse.answer_token.
+	WithAnswerToken bool `protobuf:"varint,15,opt,name=with_answer_token,json=withAnswerToken,proto3" json:"with_answer_token,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AskRequest) Reset() {
@@ -375,6 +380,20 @@ func (x *AskRequest) GetTimeZone() string {
 	return ""
 }
 
+func (x *AskRequest) GetAnnouncedLog() AnswerLog {
+	if x != nil {
+		return x.AnnouncedLog
+	}
+	return AnswerLog_ANSWER_LOG_UNSPECIFIED
+}
+
+func (x *AskRequest) GetWithAnswerToken() bool {
+	if x != nil {
+		return x.WithAnswerToken
+	}
+	return false
+}
+
 // One turn of a conversation: a question and its answer.
 type Turn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -445,7 +464,10 @@ type AskResponse struct {
 	AnswerId string `protobuf:"bytes,131,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
 	// With found, and in the first message of a background answer: the id of the turn that
 	// conversation_id saved.
-	TurnId        string `protobuf:"bytes,1170,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	TurnId string `protobuf:"bytes,1170,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	// With end only, if the request sets with_answer_token: a signed copy of the answer and its sources, which
+	// the same caller can send to GiveFeedback for 24 hours. Empty if the answer is too long.
+	AnswerToken   string `protobuf:"bytes,4,opt,name=answer_token,json=answerToken,proto3" json:"answer_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -547,6 +569,13 @@ func (x *AskResponse) GetAnswerId() string {
 func (x *AskResponse) GetTurnId() string {
 	if x != nil {
 		return x.TurnId
+	}
+	return ""
+}
+
+func (x *AskResponse) GetAnswerToken() string {
+	if x != nil {
+		return x.AnswerToken
 	}
 	return ""
 }
@@ -821,9 +850,12 @@ type AnswerEnd struct {
 	// The LLM did not report the usage of some call, which was estimated at four bytes per token.
 	TokensEstimated bool `protobuf:"varint,323,opt,name=tokens_estimated,json=tokensEstimated,proto3" json:"tokens_estimated,omitempty"`
 	// The hits whose figures the LLM got as images, as positions in found.hits, starting at 1.
-	ImageHits     []int32 `protobuf:"varint,550,rep,packed,name=image_hits,json=imageHits,proto3" json:"image_hits,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ImageHits []int32 `protobuf:"varint,550,rep,packed,name=image_hits,json=imageHits,proto3" json:"image_hits,omitempty"`
+	// A follow-up as the LLM rewrote it to stand alone, for the query of feedback. Empty if the earlier turns
+	// may concern another knowledge base.
+	StandaloneQuestion string `protobuf:"bytes,9,opt,name=standalone_question,json=standaloneQuestion,proto3" json:"standalone_question,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AnswerEnd) Reset() {
@@ -945,6 +977,13 @@ func (x *AnswerEnd) GetImageHits() []int32 {
 		return x.ImageHits
 	}
 	return nil
+}
+
+func (x *AnswerEnd) GetStandaloneQuestion() string {
+	if x != nil {
+		return x.StandaloneQuestion
+	}
+	return ""
 }
 
 // A completed tool call of research mode.
@@ -1256,7 +1295,8 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xcd\t\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xbf\n" +
+	"\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1291,11 +1331,13 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12+\n" +
 	"\vclient_data\x18\xc3\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\n" +
 	"clientData\x12$\n" +
-	"\ttime_zone\x18P \x01(\tB\a\xbaH\x04r\x02\x18@R\btimeZoneB\v\n" +
+	"\ttime_zone\x18P \x01(\tB\a\xbaH\x04r\x02\x18@R\btimeZone\x12D\n" +
+	"\rannounced_log\x18\x0e \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\fannouncedLog\x12*\n" +
+	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerTokenB\v\n" +
 	"\t_research\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xdd\x02\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x80\x03\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
@@ -1304,7 +1346,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12&\n" +
 	"\x0equeue_position\x18\xc8\x01 \x01(\x05R\rqueuePosition\x12\x1c\n" +
 	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerId\x12\x18\n" +
-	"\aturn_id\x18\x92\t \x01(\tR\x06turnIdB\x06\n" +
+	"\aturn_id\x18\x92\t \x01(\tR\x06turnId\x12!\n" +
+	"\fanswer_token\x18\x04 \x01(\tR\vanswerTokenB\x06\n" +
 	"\x04item\"\xc5\x01\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +
@@ -1324,7 +1367,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
 	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\x12\x1a\n" +
-	"\bverified\x18F \x01(\bR\bverified\"\xaf\x03\n" +
+	"\bverified\x18F \x01(\bR\bverified\"\xe0\x03\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
@@ -1340,7 +1383,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"step_count\x18\xc2\x02 \x01(\x05R\tstepCount\x12*\n" +
 	"\x10tokens_estimated\x18\xc3\x02 \x01(\bR\x0ftokensEstimated\x12\x1e\n" +
 	"\n" +
-	"image_hits\x18\xa6\x04 \x03(\x05R\timageHits\"\x7f\n" +
+	"image_hits\x18\xa6\x04 \x03(\x05R\timageHits\x12/\n" +
+	"\x13standalone_question\x18\t \x01(\tR\x12standaloneQuestion\"\x7f\n" +
 	"\fResearchStep\x12\x12\n" +
 	"\x04tool\x18\x01 \x01(\tR\x04tool\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12#\n" +
@@ -1407,41 +1451,43 @@ var file_granary_v1_ask_proto_goTypes = []any{
 	(*RetrievalConfig)(nil),       // 12: granary.v1.RetrievalConfig
 	(*EndUser)(nil),               // 13: granary.v1.EndUser
 	(*SearchTarget)(nil),          // 14: granary.v1.SearchTarget
-	(*SearchResponse)(nil),        // 15: granary.v1.SearchResponse
-	(*Figure)(nil),                // 16: granary.v1.Figure
-	(*TimeRange)(nil),             // 17: granary.v1.TimeRange
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(AnswerLog)(0),                // 15: granary.v1.AnswerLog
+	(*SearchResponse)(nil),        // 16: granary.v1.SearchResponse
+	(*Figure)(nil),                // 17: granary.v1.Figure
+	(*TimeRange)(nil),             // 18: granary.v1.TimeRange
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
 	12, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
 	2,  // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
 	13, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
 	14, // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
-	15, // 4: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
-	4,  // 5: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
-	6,  // 6: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	7,  // 7: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
-	5,  // 8: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	16, // 9: granary.v1.Citation.figure:type_name -> granary.v1.Figure
-	17, // 10: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
-	0,  // 11: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	13, // 12: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	15, // 13: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
-	4,  // 14: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
-	6,  // 15: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
-	18, // 16: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
-	13, // 17: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	1,  // 18: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	8,  // 19: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
-	10, // 20: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
-	3,  // 21: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	9,  // 22: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
-	11, // 23: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
-	21, // [21:24] is the sub-list for method output_type
-	18, // [18:21] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	15, // 4: granary.v1.AskRequest.announced_log:type_name -> granary.v1.AnswerLog
+	16, // 5: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	4,  // 6: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
+	6,  // 7: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
+	7,  // 8: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
+	5,  // 9: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	17, // 10: granary.v1.Citation.figure:type_name -> granary.v1.Figure
+	18, // 11: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
+	0,  // 12: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	13, // 13: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	16, // 14: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
+	4,  // 15: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	6,  // 16: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
+	19, // 17: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
+	13, // 18: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	1,  // 19: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	8,  // 20: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
+	10, // 21: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
+	3,  // 22: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	9,  // 23: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
+	11, // 24: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }

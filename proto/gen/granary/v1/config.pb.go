@@ -242,6 +242,60 @@ func (VisionPages) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_config_proto_rawDescGZIP(), []int{3}
 }
 
+// Whether a tenant logs all questions and answers for review.
+type AnswerLog int32
+
+const (
+	AnswerLog_ANSWER_LOG_UNSPECIFIED AnswerLog = 0
+	AnswerLog_ANSWER_LOG_OFF         AnswerLog = 1
+	// Without the user, the conversation and the time of day.
+	AnswerLog_ANSWER_LOG_ANONYMOUS AnswerLog = 2
+	AnswerLog_ANSWER_LOG_NAMED     AnswerLog = 3
+)
+
+// Enum value maps for AnswerLog.
+var (
+	AnswerLog_name = map[int32]string{
+		0: "ANSWER_LOG_UNSPECIFIED",
+		1: "ANSWER_LOG_OFF",
+		2: "ANSWER_LOG_ANONYMOUS",
+		3: "ANSWER_LOG_NAMED",
+	}
+	AnswerLog_value = map[string]int32{
+		"ANSWER_LOG_UNSPECIFIED": 0,
+		"ANSWER_LOG_OFF":         1,
+		"ANSWER_LOG_ANONYMOUS":   2,
+		"ANSWER_LOG_NAMED":       3,
+	}
+)
+
+func (x AnswerLog) Enum() *AnswerLog {
+	p := new(AnswerLog)
+	*p = x
+	return p
+}
+
+func (x AnswerLog) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AnswerLog) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_config_proto_enumTypes[4].Descriptor()
+}
+
+func (AnswerLog) Type() protoreflect.EnumType {
+	return &file_granary_v1_config_proto_enumTypes[4]
+}
+
+func (x AnswerLog) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AnswerLog.Descriptor instead.
+func (AnswerLog) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{4}
+}
+
 // Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
 // default.
 type Config struct {
@@ -1178,7 +1232,12 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x18VISION_PAGES_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11VISION_PAGES_NONE\x10\x01\x12\x15\n" +
 	"\x11VISION_PAGES_HARD\x10\x02\x12\x14\n" +
-	"\x10VISION_PAGES_ALL\x10\x03B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x10VISION_PAGES_ALL\x10\x03*k\n" +
+	"\tAnswerLog\x12\x1a\n" +
+	"\x16ANSWER_LOG_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eANSWER_LOG_OFF\x10\x01\x12\x18\n" +
+	"\x14ANSWER_LOG_ANONYMOUS\x10\x02\x12\x14\n" +
+	"\x10ANSWER_LOG_NAMED\x10\x03B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_config_proto_rawDescOnce sync.Once
@@ -1192,36 +1251,37 @@ func file_granary_v1_config_proto_rawDescGZIP() []byte {
 	return file_granary_v1_config_proto_rawDescData
 }
 
-var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_granary_v1_config_proto_goTypes = []any{
 	(SearchMode)(0),         // 0: granary.v1.SearchMode
 	(Fusion)(0),             // 1: granary.v1.Fusion
 	(ConfigLayer)(0),        // 2: granary.v1.ConfigLayer
 	(VisionPages)(0),        // 3: granary.v1.VisionPages
-	(*Config)(nil),          // 4: granary.v1.Config
-	(*FieldsConfig)(nil),    // 5: granary.v1.FieldsConfig
-	(*ChunkingConfig)(nil),  // 6: granary.v1.ChunkingConfig
-	(*AssistantConfig)(nil), // 7: granary.v1.AssistantConfig
-	(*EmbeddingConfig)(nil), // 8: granary.v1.EmbeddingConfig
-	(*RetrievalConfig)(nil), // 9: granary.v1.RetrievalConfig
-	(*EffectiveConfig)(nil), // 10: granary.v1.EffectiveConfig
-	(*FiguresConfig)(nil),   // 11: granary.v1.FiguresConfig
-	(*VisionConfig)(nil),    // 12: granary.v1.VisionConfig
-	nil,                     // 13: granary.v1.EffectiveConfig.SourcesEntry
+	(AnswerLog)(0),          // 4: granary.v1.AnswerLog
+	(*Config)(nil),          // 5: granary.v1.Config
+	(*FieldsConfig)(nil),    // 6: granary.v1.FieldsConfig
+	(*ChunkingConfig)(nil),  // 7: granary.v1.ChunkingConfig
+	(*AssistantConfig)(nil), // 8: granary.v1.AssistantConfig
+	(*EmbeddingConfig)(nil), // 9: granary.v1.EmbeddingConfig
+	(*RetrievalConfig)(nil), // 10: granary.v1.RetrievalConfig
+	(*EffectiveConfig)(nil), // 11: granary.v1.EffectiveConfig
+	(*FiguresConfig)(nil),   // 12: granary.v1.FiguresConfig
+	(*VisionConfig)(nil),    // 13: granary.v1.VisionConfig
+	nil,                     // 14: granary.v1.EffectiveConfig.SourcesEntry
 }
 var file_granary_v1_config_proto_depIdxs = []int32{
-	6,  // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
-	8,  // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
-	7,  // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
-	9,  // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
-	5,  // 4: granary.v1.Config.fields:type_name -> granary.v1.FieldsConfig
-	11, // 5: granary.v1.Config.figures:type_name -> granary.v1.FiguresConfig
-	12, // 6: granary.v1.Config.vision:type_name -> granary.v1.VisionConfig
+	7,  // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
+	9,  // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
+	8,  // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
+	10, // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
+	6,  // 4: granary.v1.Config.fields:type_name -> granary.v1.FieldsConfig
+	12, // 5: granary.v1.Config.figures:type_name -> granary.v1.FiguresConfig
+	13, // 6: granary.v1.Config.vision:type_name -> granary.v1.VisionConfig
 	0,  // 7: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
 	1,  // 8: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
-	4,  // 9: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
-	13, // 10: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
+	5,  // 9: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
+	14, // 10: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
 	3,  // 11: granary.v1.VisionConfig.pages:type_name -> granary.v1.VisionPages
 	2,  // 12: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
 	13, // [13:13] is the sub-list for method output_type
@@ -1248,7 +1308,7 @@ func file_granary_v1_config_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_config_proto_rawDesc), len(file_granary_v1_config_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -757,9 +757,11 @@ type ExportEndUserResponse struct {
 	// The groups of the directory that contain the user, directly or through other groups.
 	Groups []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Set if the user is a member.
-	Member        *Member `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Member *Member `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
+	// The user's questions in a named answer log, and those of the answers that they shared by token.
+	LoggedQuestions []string `protobuf:"bytes,4,rep,name=logged_questions,json=loggedQuestions,proto3" json:"logged_questions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExportEndUserResponse) Reset() {
@@ -816,6 +818,13 @@ func (x *ExportEndUserResponse) GetGroups() []string {
 func (x *ExportEndUserResponse) GetMember() *Member {
 	if x != nil {
 		return x.Member
+	}
+	return nil
+}
+
+func (x *ExportEndUserResponse) GetLoggedQuestions() []string {
+	if x != nil {
+		return x.LoggedQuestions
 	}
 	return nil
 }
@@ -1092,12 +1101,13 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"R\n" +
 	"\x12StoredConversation\x12&\n" +
 	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\x12\x14\n" +
-	"\x05title\x18\x02 \x01(\tR\x05title\"\xda\x01\n" +
+	"\x05title\x18\x02 \x01(\tR\x05title\"\x85\x02\n" +
 	"\x15ExportEndUserResponse\x127\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x1b.granary.v1.EndUserFeedbackR\bfeedback\x12D\n" +
 	"\rconversations\x18\x02 \x03(\v2\x1e.granary.v1.StoredConversationR\rconversations\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\tR\x06groups\x12*\n" +
-	"\x06member\x18Z \x01(\v2\x12.granary.v1.MemberR\x06member\"@\n" +
+	"\x06member\x18Z \x01(\v2\x12.granary.v1.MemberR\x06member\x12)\n" +
+	"\x10logged_questions\x18\x04 \x03(\tR\x0floggedQuestions\"@\n" +
 	"\x13EraseEndUserRequest\x12)\n" +
 	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"h\n" +
 	"\x14EraseEndUserResponse\x124\n" +

@@ -1514,7 +1514,9 @@ type GetAssistantResponse struct {
 	Greeting         string   `protobuf:"bytes,2,opt,name=greeting,proto3" json:"greeting,omitempty"`
 	StarterQuestions []string `protobuf:"bytes,3,rep,name=starter_questions,json=starterQuestions,proto3" json:"starter_questions,omitempty"`
 	// The setting retrieval.research: whether research mode is the default.
-	Research      bool `protobuf:"varint,4,opt,name=research,proto3" json:"research,omitempty"`
+	Research bool `protobuf:"varint,4,opt,name=research,proto3" json:"research,omitempty"`
+	// Set if the tenant logs answers. Tell users before they ask.
+	AnswerLog     AnswerLog `protobuf:"varint,5,opt,name=answer_log,json=answerLog,proto3,enum=granary.v1.AnswerLog" json:"answer_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1575,6 +1577,13 @@ func (x *GetAssistantResponse) GetResearch() bool {
 		return x.Research
 	}
 	return false
+}
+
+func (x *GetAssistantResponse) GetAnswerLog() AnswerLog {
+	if x != nil {
+		return x.AnswerLog
+	}
+	return AnswerLog_ANSWER_LOG_UNSPECIFIED
 }
 
 type UpdateKnowledgeBaseRequest struct {
@@ -2342,12 +2351,14 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x0fknowledge_bases\x18\x01 \x03(\v2\x19.granary.v1.KnowledgeBaseR\x0eknowledgeBases\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"z\n" +
 	"\x13GetAssistantRequest\x12c\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\x9e\x01\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\xd4\x01\n" +
 	"\x14GetAssistantResponse\x12!\n" +
 	"\fdisplay_name\x18\x01 \x01(\tR\vdisplayName\x12\x1a\n" +
 	"\bgreeting\x18\x02 \x01(\tR\bgreeting\x12+\n" +
 	"\x11starter_questions\x18\x03 \x03(\tR\x10starterQuestions\x12\x1a\n" +
-	"\bresearch\x18\x04 \x01(\bR\bresearch\"\xf9\x01\n" +
+	"\bresearch\x18\x04 \x01(\bR\bresearch\x124\n" +
+	"\n" +
+	"answer_log\x18\x05 \x01(\x0e2\x15.granary.v1.AnswerLogR\tanswerLog\"\xf9\x01\n" +
 	"\x1aUpdateKnowledgeBaseRequest\x12H\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseB\x06\xbaH\x03\xc8\x01\x01R\rknowledgeBase\x12C\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x06\xbaH\x03\xc8\x01\x01R\n" +
@@ -2479,14 +2490,15 @@ var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(*History)(nil),                       // 37: granary.v1.History
 	(*Replica)(nil),                       // 38: granary.v1.Replica
 	(ListOrder)(0),                        // 39: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),         // 40: google.protobuf.FieldMask
-	(*CheckKnowledgeBaseRequest)(nil),     // 41: granary.v1.CheckKnowledgeBaseRequest
-	(*ListRevisionsRequest)(nil),          // 42: granary.v1.ListRevisionsRequest
-	(*RestoreKnowledgeBaseRequest)(nil),   // 43: granary.v1.RestoreKnowledgeBaseRequest
-	(*CheckKnowledgeBaseResponse)(nil),    // 44: granary.v1.CheckKnowledgeBaseResponse
-	(*emptypb.Empty)(nil),                 // 45: google.protobuf.Empty
-	(*ListRevisionsResponse)(nil),         // 46: granary.v1.ListRevisionsResponse
-	(*RestoreKnowledgeBaseResponse)(nil),  // 47: granary.v1.RestoreKnowledgeBaseResponse
+	(AnswerLog)(0),                        // 40: granary.v1.AnswerLog
+	(*fieldmaskpb.FieldMask)(nil),         // 41: google.protobuf.FieldMask
+	(*CheckKnowledgeBaseRequest)(nil),     // 42: granary.v1.CheckKnowledgeBaseRequest
+	(*ListRevisionsRequest)(nil),          // 43: granary.v1.ListRevisionsRequest
+	(*RestoreKnowledgeBaseRequest)(nil),   // 44: granary.v1.RestoreKnowledgeBaseRequest
+	(*CheckKnowledgeBaseResponse)(nil),    // 45: granary.v1.CheckKnowledgeBaseResponse
+	(*emptypb.Empty)(nil),                 // 46: google.protobuf.Empty
+	(*ListRevisionsResponse)(nil),         // 47: granary.v1.ListRevisionsResponse
+	(*RestoreKnowledgeBaseResponse)(nil),  // 48: granary.v1.RestoreKnowledgeBaseResponse
 }
 var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Generation.state:type_name -> granary.v1.GenerationState
@@ -2528,45 +2540,46 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	7,  // 36: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	39, // 37: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
 	7,  // 38: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	7,  // 39: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	40, // 40: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	7,  // 41: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 42: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 43: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	7,  // 44: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 45: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 46: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	10, // 47: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	12, // 48: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	16, // 49: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
-	41, // 50: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	14, // 51: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	18, // 52: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	20, // 53: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	21, // 54: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	23, // 55: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	25, // 56: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	27, // 57: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	42, // 58: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	43, // 59: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	11, // 60: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	13, // 61: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	17, // 62: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
-	44, // 63: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	15, // 64: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	19, // 65: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	45, // 66: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	22, // 67: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	24, // 68: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	26, // 69: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	28, // 70: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	46, // 71: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	47, // 72: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	60, // [60:73] is the sub-list for method output_type
-	47, // [47:60] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	40, // 39: granary.v1.GetAssistantResponse.answer_log:type_name -> granary.v1.AnswerLog
+	7,  // 40: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	41, // 41: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	7,  // 42: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 43: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 44: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	7,  // 45: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 46: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 47: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	10, // 48: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	12, // 49: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	16, // 50: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	42, // 51: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	14, // 52: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	18, // 53: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	20, // 54: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	21, // 55: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	23, // 56: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	25, // 57: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	27, // 58: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	43, // 59: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	44, // 60: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	11, // 61: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	13, // 62: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	17, // 63: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	45, // 64: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	15, // 65: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	19, // 66: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	46, // 67: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	22, // 68: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	24, // 69: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	26, // 70: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	28, // 71: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	47, // 72: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	48, // 73: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	61, // [61:74] is the sub-list for method output_type
+	48, // [48:61] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }

@@ -24,6 +24,68 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The list of the inbox that an item is in.
+type ReviewState int32
+
+const (
+	ReviewState_REVIEW_STATE_UNSPECIFIED ReviewState = 0
+	// A complaint or an unanswered question waits for a reviewer. A new one reopens its item.
+	ReviewState_REVIEW_STATE_OPEN      ReviewState = 1
+	ReviewState_REVIEW_STATE_RESOLVED  ReviewState = 2
+	ReviewState_REVIEW_STATE_DISMISSED ReviewState = 3
+	// Feedback with a rating of 4 or 5.
+	ReviewState_REVIEW_STATE_HELPFUL ReviewState = 4
+	// An entry of the answer log.
+	ReviewState_REVIEW_STATE_LOGGED ReviewState = 5
+)
+
+// Enum value maps for ReviewState.
+var (
+	ReviewState_name = map[int32]string{
+		0: "REVIEW_STATE_UNSPECIFIED",
+		1: "REVIEW_STATE_OPEN",
+		2: "REVIEW_STATE_RESOLVED",
+		3: "REVIEW_STATE_DISMISSED",
+		4: "REVIEW_STATE_HELPFUL",
+		5: "REVIEW_STATE_LOGGED",
+	}
+	ReviewState_value = map[string]int32{
+		"REVIEW_STATE_UNSPECIFIED": 0,
+		"REVIEW_STATE_OPEN":        1,
+		"REVIEW_STATE_RESOLVED":    2,
+		"REVIEW_STATE_DISMISSED":   3,
+		"REVIEW_STATE_HELPFUL":     4,
+		"REVIEW_STATE_LOGGED":      5,
+	}
+)
+
+func (x ReviewState) Enum() *ReviewState {
+	p := new(ReviewState)
+	*p = x
+	return p
+}
+
+func (x ReviewState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReviewState) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_quality_proto_enumTypes[0].Descriptor()
+}
+
+func (ReviewState) Type() protoreflect.EnumType {
+	return &file_granary_v1_quality_proto_enumTypes[0]
+}
+
+func (x ReviewState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReviewState.Descriptor instead.
+func (ReviewState) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{0}
+}
+
 type GetAnalyticsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
@@ -2283,6 +2345,809 @@ func (*TestAnswersResponse_Result) isTestAnswersResponse_Item() {}
 
 func (*TestAnswersResponse_Run) isTestAnswersResponse_Item() {}
 
+// A question with the feedback on it and the times it went unanswered, or one entry of the answer log.
+type ReviewItem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Empty for feedback without a query.
+	Question string      `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
+	State    ReviewState `protobuf:"varint,3,opt,name=state,proto3,enum=granary.v1.ReviewState" json:"state,omitempty"`
+	// The latest feedback, newest first: one entry in a list, and up to 50 in GetReviewItem.
+	Feedback      []*Feedback `protobuf:"bytes,4,rep,name=feedback,proto3" json:"feedback,omitempty"`
+	FeedbackCount int32       `protobuf:"varint,5,opt,name=feedback_count,json=feedbackCount,proto3" json:"feedback_count,omitempty"`
+	// Number of searches and questions that found no answer.
+	UnansweredCount int64 `protobuf:"varint,6,opt,name=unanswered_count,json=unansweredCount,proto3" json:"unanswered_count,omitempty"`
+	// When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+	LastTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	// In a named answer log: who asked.
+	User string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	// In the answer log: how the answer ended.
+	Outcome AnswerOutcome `protobuf:"varint,9,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
+	// Some editors who can read the test questions may not read this question.
+	Confidential  bool `protobuf:"varint,10,opt,name=confidential,proto3" json:"confidential,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewItem) Reset() {
+	*x = ReviewItem{}
+	mi := &file_granary_v1_quality_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewItem) ProtoMessage() {}
+
+func (x *ReviewItem) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewItem.ProtoReflect.Descriptor instead.
+func (*ReviewItem) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ReviewItem) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetQuestion() string {
+	if x != nil {
+		return x.Question
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetState() ReviewState {
+	if x != nil {
+		return x.State
+	}
+	return ReviewState_REVIEW_STATE_UNSPECIFIED
+}
+
+func (x *ReviewItem) GetFeedback() []*Feedback {
+	if x != nil {
+		return x.Feedback
+	}
+	return nil
+}
+
+func (x *ReviewItem) GetFeedbackCount() int32 {
+	if x != nil {
+		return x.FeedbackCount
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetUnansweredCount() int64 {
+	if x != nil {
+		return x.UnansweredCount
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetLastTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastTime
+	}
+	return nil
+}
+
+func (x *ReviewItem) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetOutcome() AnswerOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return AnswerOutcome_ANSWER_OUTCOME_UNSPECIFIED
+}
+
+func (x *ReviewItem) GetConfidential() bool {
+	if x != nil {
+		return x.Confidential
+	}
+	return false
+}
+
+// An answer that a user shared, or that the answer log has.
+type ReviewedAnswer struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Statements []*AnswerStatement     `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
+	// The first 200 passages that the LLM was given, which citations refer to. Their text is read from the
+	// documents, so it is empty for changed_documents.
+	Passages []*Hit        `protobuf:"bytes,2,rep,name=passages,proto3" json:"passages,omitempty"`
+	Outcome  AnswerOutcome `protobuf:"varint,3,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
+	// The documents of passages that have a newer version now.
+	ChangedDocuments []string `protobuf:"bytes,4,rep,name=changed_documents,json=changedDocuments,proto3" json:"changed_documents,omitempty"`
+	// The feedback that it was shared with. Empty if it comes from the answer log.
+	FeedbackId    string `protobuf:"bytes,5,opt,name=feedback_id,json=feedbackId,proto3" json:"feedback_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewedAnswer) Reset() {
+	*x = ReviewedAnswer{}
+	mi := &file_granary_v1_quality_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewedAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewedAnswer) ProtoMessage() {}
+
+func (x *ReviewedAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewedAnswer.ProtoReflect.Descriptor instead.
+func (*ReviewedAnswer) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *ReviewedAnswer) GetStatements() []*AnswerStatement {
+	if x != nil {
+		return x.Statements
+	}
+	return nil
+}
+
+func (x *ReviewedAnswer) GetPassages() []*Hit {
+	if x != nil {
+		return x.Passages
+	}
+	return nil
+}
+
+func (x *ReviewedAnswer) GetOutcome() AnswerOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return AnswerOutcome_ANSWER_OUTCOME_UNSPECIFIED
+}
+
+func (x *ReviewedAnswer) GetChangedDocuments() []string {
+	if x != nil {
+		return x.ChangedDocuments
+	}
+	return nil
+}
+
+func (x *ReviewedAnswer) GetFeedbackId() string {
+	if x != nil {
+		return x.FeedbackId
+	}
+	return ""
+}
+
+type ListReviewItemsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Default: OPEN.
+	State ReviewState `protobuf:"varint,2,opt,name=state,proto3,enum=granary.v1.ReviewState" json:"state,omitempty"`
+	// Maximum number of results per page. Default: 50.
+	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page.
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReviewItemsRequest) Reset() {
+	*x = ListReviewItemsRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReviewItemsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReviewItemsRequest) ProtoMessage() {}
+
+func (x *ListReviewItemsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReviewItemsRequest.ProtoReflect.Descriptor instead.
+func (*ListReviewItemsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ListReviewItemsRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *ListReviewItemsRequest) GetState() ReviewState {
+	if x != nil {
+		return x.State
+	}
+	return ReviewState_REVIEW_STATE_UNSPECIFIED
+}
+
+func (x *ListReviewItemsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListReviewItemsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type ListReviewItemsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Items []*ReviewItem          `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	// Token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The caller may not see all documents, and so gets only the items whose sources they may read.
+	Restricted    bool `protobuf:"varint,3,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReviewItemsResponse) Reset() {
+	*x = ListReviewItemsResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReviewItemsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReviewItemsResponse) ProtoMessage() {}
+
+func (x *ListReviewItemsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReviewItemsResponse.ProtoReflect.Descriptor instead.
+func (*ListReviewItemsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ListReviewItemsResponse) GetItems() []*ReviewItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *ListReviewItemsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListReviewItemsResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+type GetReviewItemRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReviewItemRequest) Reset() {
+	*x = GetReviewItemRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReviewItemRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReviewItemRequest) ProtoMessage() {}
+
+func (x *GetReviewItemRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReviewItemRequest.ProtoReflect.Descriptor instead.
+func (*GetReviewItemRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *GetReviewItemRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *GetReviewItemRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type GetReviewItemResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Item  *ReviewItem            `protobuf:"bytes,1,opt,name=item,proto3" json:"item,omitempty"`
+	// The latest shared answer whose sources the caller may read, or else such an answer to the same
+	// question in the answer log. Unset if there is neither.
+	Answer *ReviewedAnswer `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	// As in ListReviewItemsResponse.
+	Restricted    bool `protobuf:"varint,3,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReviewItemResponse) Reset() {
+	*x = GetReviewItemResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReviewItemResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReviewItemResponse) ProtoMessage() {}
+
+func (x *GetReviewItemResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReviewItemResponse.ProtoReflect.Descriptor instead.
+func (*GetReviewItemResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *GetReviewItemResponse) GetItem() *ReviewItem {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+func (x *GetReviewItemResponse) GetAnswer() *ReviewedAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+func (x *GetReviewItemResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+type UpdateReviewItemRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// OPEN, RESOLVED or DISMISSED. An item that is HELPFUL or LOGGED keeps its state.
+	State ReviewState `protobuf:"varint,3,opt,name=state,proto3,enum=granary.v1.ReviewState" json:"state,omitempty"`
+	// A test question to keep. It replaces one with the same query, if the caller may list the test questions.
+	TestQuestion  *TestQuestion `protobuf:"bytes,4,opt,name=test_question,json=testQuestion,proto3" json:"test_question,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateReviewItemRequest) Reset() {
+	*x = UpdateReviewItemRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateReviewItemRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateReviewItemRequest) ProtoMessage() {}
+
+func (x *UpdateReviewItemRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateReviewItemRequest.ProtoReflect.Descriptor instead.
+func (*UpdateReviewItemRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *UpdateReviewItemRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *UpdateReviewItemRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UpdateReviewItemRequest) GetState() ReviewState {
+	if x != nil {
+		return x.State
+	}
+	return ReviewState_REVIEW_STATE_UNSPECIFIED
+}
+
+func (x *UpdateReviewItemRequest) GetTestQuestion() *TestQuestion {
+	if x != nil {
+		return x.TestQuestion
+	}
+	return nil
+}
+
+type UpdateReviewItemResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateReviewItemResponse) Reset() {
+	*x = UpdateReviewItemResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateReviewItemResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateReviewItemResponse) ProtoMessage() {}
+
+func (x *UpdateReviewItemResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateReviewItemResponse.ProtoReflect.Descriptor instead.
+func (*UpdateReviewItemResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{43}
+}
+
+// What the editors of a tenant's knowledge bases can review.
+type ReviewSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Default: OFF.
+	AnswerLog AnswerLog `protobuf:"varint,1,opt,name=answer_log,json=answerLog,proto3,enum=granary.v1.AnswerLog" json:"answer_log,omitempty"`
+	// How many days a logged answer is kept, and one that was shared by its answer_token. Default: 30.
+	RetentionDays int32 `protobuf:"varint,2,opt,name=retention_days,json=retentionDays,proto3" json:"retention_days,omitempty"`
+	// Editors who may not see all documents get the items whose recorded sources they may read.
+	RestrictedEditors bool `protobuf:"varint,3,opt,name=restricted_editors,json=restrictedEditors,proto3" json:"restricted_editors,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ReviewSettings) Reset() {
+	*x = ReviewSettings{}
+	mi := &file_granary_v1_quality_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewSettings) ProtoMessage() {}
+
+func (x *ReviewSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewSettings.ProtoReflect.Descriptor instead.
+func (*ReviewSettings) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *ReviewSettings) GetAnswerLog() AnswerLog {
+	if x != nil {
+		return x.AnswerLog
+	}
+	return AnswerLog_ANSWER_LOG_UNSPECIFIED
+}
+
+func (x *ReviewSettings) GetRetentionDays() int32 {
+	if x != nil {
+		return x.RetentionDays
+	}
+	return 0
+}
+
+func (x *ReviewSettings) GetRestrictedEditors() bool {
+	if x != nil {
+		return x.RestrictedEditors
+	}
+	return false
+}
+
+type GetReviewSettingsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReviewSettingsRequest) Reset() {
+	*x = GetReviewSettingsRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReviewSettingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReviewSettingsRequest) ProtoMessage() {}
+
+func (x *GetReviewSettingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReviewSettingsRequest.ProtoReflect.Descriptor instead.
+func (*GetReviewSettingsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{45}
+}
+
+type GetReviewSettingsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      *ReviewSettings        `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReviewSettingsResponse) Reset() {
+	*x = GetReviewSettingsResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReviewSettingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReviewSettingsResponse) ProtoMessage() {}
+
+func (x *GetReviewSettingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReviewSettingsResponse.ProtoReflect.Descriptor instead.
+func (*GetReviewSettingsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *GetReviewSettingsResponse) GetSettings() *ReviewSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+type UpdateReviewSettingsRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Settings *ReviewSettings        `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateReviewSettingsRequest) Reset() {
+	*x = UpdateReviewSettingsRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateReviewSettingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateReviewSettingsRequest) ProtoMessage() {}
+
+func (x *UpdateReviewSettingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateReviewSettingsRequest.ProtoReflect.Descriptor instead.
+func (*UpdateReviewSettingsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *UpdateReviewSettingsRequest) GetSettings() *ReviewSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *UpdateReviewSettingsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type UpdateReviewSettingsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      *ReviewSettings        `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateReviewSettingsResponse) Reset() {
+	*x = UpdateReviewSettingsResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateReviewSettingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateReviewSettingsResponse) ProtoMessage() {}
+
+func (x *UpdateReviewSettingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateReviewSettingsResponse.ProtoReflect.Descriptor instead.
+func (*UpdateReviewSettingsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *UpdateReviewSettingsResponse) GetSettings() *ReviewSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 var File_granary_v1_quality_proto protoreflect.FileDescriptor
 
 const file_granary_v1_quality_proto_rawDesc = "" +
@@ -2447,13 +3312,90 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunH\x00R\x03run\x12\x14\n" +
 	"\x05query\x18\x03 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04textB\x06\n" +
-	"\x04item2\x98\v\n" +
+	"\x04item\"\x91\x03\n" +
+	"\n" +
+	"ReviewItem\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\bquestion\x18\x02 \x01(\tR\bquestion\x12-\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x17.granary.v1.ReviewStateR\x05state\x120\n" +
+	"\bfeedback\x18\x04 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12%\n" +
+	"\x0efeedback_count\x18\x05 \x01(\x05R\rfeedbackCount\x12)\n" +
+	"\x10unanswered_count\x18\x06 \x01(\x03R\x0funansweredCount\x127\n" +
+	"\tlast_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12\x12\n" +
+	"\x04user\x18\b \x01(\tR\x04user\x123\n" +
+	"\aoutcome\x18\t \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\"\n" +
+	"\fconfidential\x18\n" +
+	" \x01(\bR\fconfidential\"\xfd\x01\n" +
+	"\x0eReviewedAnswer\x12;\n" +
+	"\n" +
+	"statements\x18\x01 \x03(\v2\x1b.granary.v1.AnswerStatementR\n" +
+	"statements\x12+\n" +
+	"\bpassages\x18\x02 \x03(\v2\x0f.granary.v1.HitR\bpassages\x123\n" +
+	"\aoutcome\x18\x03 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12+\n" +
+	"\x11changed_documents\x18\x04 \x03(\tR\x10changedDocuments\x12\x1f\n" +
+	"\vfeedback_id\x18\x05 \x01(\tR\n" +
+	"feedbackId\"\x88\x02\n" +
+	"\x16ListReviewItemsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x127\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x17.granary.v1.ReviewStateB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05state\x12'\n" +
+	"\tpage_size\x18\x03 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xc8\x01(\x00R\bpageSize\x12'\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\"\x8f\x01\n" +
+	"\x17ListReviewItemsResponse\x12,\n" +
+	"\x05items\x18\x01 \x03(\v2\x16.granary.v1.ReviewItemR\x05items\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x03 \x01(\bR\n" +
+	"restricted\"\x96\x01\n" +
+	"\x14GetReviewItemRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x19\n" +
+	"\x02id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x02id\"\x97\x01\n" +
+	"\x15GetReviewItemResponse\x12*\n" +
+	"\x04item\x18\x01 \x01(\v2\x16.granary.v1.ReviewItemR\x04item\x122\n" +
+	"\x06answer\x18\x02 \x01(\v2\x1a.granary.v1.ReviewedAnswerR\x06answer\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x03 \x01(\bR\n" +
+	"restricted\"\x95\x02\n" +
+	"\x17UpdateReviewItemRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x19\n" +
+	"\x02id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x02id\x12;\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x17.granary.v1.ReviewStateB\f\xbaH\t\x82\x01\x06\x18\x01\x18\x02\x18\x03R\x05state\x12=\n" +
+	"\rtest_question\x18\x04 \x01(\v2\x18.granary.v1.TestQuestionR\ftestQuestion\"\x1a\n" +
+	"\x18UpdateReviewItemResponse\"\xb2\x01\n" +
+	"\x0eReviewSettings\x12>\n" +
+	"\n" +
+	"answer_log\x18\x01 \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\tanswerLog\x121\n" +
+	"\x0eretention_days\x18\x02 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xed\x02(\x00R\rretentionDays\x12-\n" +
+	"\x12restricted_editors\x18\x03 \x01(\bR\x11restrictedEditors\"\x1a\n" +
+	"\x18GetReviewSettingsRequest\"S\n" +
+	"\x19GetReviewSettingsResponse\x126\n" +
+	"\bsettings\x18\x01 \x01(\v2\x1a.granary.v1.ReviewSettingsR\bsettings\"\x86\x01\n" +
+	"\x1bUpdateReviewSettingsRequest\x12>\n" +
+	"\bsettings\x18\x01 \x01(\v2\x1a.granary.v1.ReviewSettingsB\x06\xbaH\x03\xc8\x01\x01R\bsettings\x12'\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"V\n" +
+	"\x1cUpdateReviewSettingsResponse\x126\n" +
+	"\bsettings\x18\x01 \x01(\v2\x1a.granary.v1.ReviewSettingsR\bsettings*\xac\x01\n" +
+	"\vReviewState\x12\x1c\n" +
+	"\x18REVIEW_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11REVIEW_STATE_OPEN\x10\x01\x12\x19\n" +
+	"\x15REVIEW_STATE_RESOLVED\x10\x02\x12\x1a\n" +
+	"\x16REVIEW_STATE_DISMISSED\x10\x03\x12\x18\n" +
+	"\x14REVIEW_STATE_HELPFUL\x10\x04\x12\x17\n" +
+	"\x13REVIEW_STATE_LOGGED\x10\x052\xb7\x0f\n" +
 	"\x0eQualityService\x12^\n" +
 	"\fGetAnalytics\x12\x1f.granary.v1.GetAnalyticsRequest\x1a .granary.v1.GetAnalyticsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12\x7f\n" +
 	"\x17ListUnansweredQuestions\x12*.granary.v1.ListUnansweredQuestionsRequest\x1a+.granary.v1.ListUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12s\n" +
 	"\x13ListFrequentQueries\x12&.granary.v1.ListFrequentQueriesRequest\x1a'.granary.v1.ListFrequentQueriesResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12\x85\x01\n" +
 	"\x19DeleteUnansweredQuestions\x12,.granary.v1.DeleteUnansweredQuestionsRequest\x1a-.granary.v1.DeleteUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12g\n" +
-	"\x0fGetSharedAnswer\x12\".granary.v1.GetSharedAnswerRequest\x1a#.granary.v1.GetSharedAnswerResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12m\n" +
+	"\x0fGetSharedAnswer\x12\".granary.v1.GetSharedAnswerRequest\x1a#.granary.v1.GetSharedAnswerResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12g\n" +
+	"\x0fListReviewItems\x12\".granary.v1.ListReviewItemsRequest\x1a#.granary.v1.ListReviewItemsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12a\n" +
+	"\rGetReviewItem\x12 .granary.v1.GetReviewItemRequest\x1a!.granary.v1.GetReviewItemResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12j\n" +
+	"\x10UpdateReviewItem\x12#.granary.v1.UpdateReviewItemRequest\x1a$.granary.v1.UpdateReviewItemResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12m\n" +
+	"\x11GetReviewSettings\x12$.granary.v1.GetReviewSettingsRequest\x1a%.granary.v1.GetReviewSettingsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12v\n" +
+	"\x14UpdateReviewSettings\x12'.granary.v1.UpdateReviewSettingsRequest\x1a(.granary.v1.UpdateReviewSettingsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12m\n" +
 	"\x11ListTestQuestions\x12$.granary.v1.ListTestQuestionsRequest\x1a%.granary.v1.ListTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12v\n" +
 	"\x14SuggestTestQuestions\x12'.granary.v1.SuggestTestQuestionsRequest\x1a(.granary.v1.SuggestTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12j\n" +
 	"\x10SetTestQuestions\x12#.granary.v1.SetTestQuestionsRequest\x1a$.granary.v1.SetTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12s\n" +
@@ -2476,117 +3418,161 @@ func file_granary_v1_quality_proto_rawDescGZIP() []byte {
 	return file_granary_v1_quality_proto_rawDescData
 }
 
-var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_granary_v1_quality_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_granary_v1_quality_proto_goTypes = []any{
-	(*GetAnalyticsRequest)(nil),               // 0: granary.v1.GetAnalyticsRequest
-	(*GetAnalyticsResponse)(nil),              // 1: granary.v1.GetAnalyticsResponse
-	(*StateCount)(nil),                        // 2: granary.v1.StateCount
-	(*IndexHealth)(nil),                       // 3: granary.v1.IndexHealth
-	(*SearchCount)(nil),                       // 4: granary.v1.SearchCount
-	(*UnansweredQuestion)(nil),                // 5: granary.v1.UnansweredQuestion
-	(*ListUnansweredQuestionsRequest)(nil),    // 6: granary.v1.ListUnansweredQuestionsRequest
-	(*ListUnansweredQuestionsResponse)(nil),   // 7: granary.v1.ListUnansweredQuestionsResponse
-	(*FrequentQuery)(nil),                     // 8: granary.v1.FrequentQuery
-	(*ListFrequentQueriesRequest)(nil),        // 9: granary.v1.ListFrequentQueriesRequest
-	(*ListFrequentQueriesResponse)(nil),       // 10: granary.v1.ListFrequentQueriesResponse
-	(*DeleteUnansweredQuestionsRequest)(nil),  // 11: granary.v1.DeleteUnansweredQuestionsRequest
-	(*DeleteUnansweredQuestionsResponse)(nil), // 12: granary.v1.DeleteUnansweredQuestionsResponse
-	(*GetSharedAnswerRequest)(nil),            // 13: granary.v1.GetSharedAnswerRequest
-	(*GetSharedAnswerResponse)(nil),           // 14: granary.v1.GetSharedAnswerResponse
-	(*TestQuestion)(nil),                      // 15: granary.v1.TestQuestion
-	(*ExpectedDocument)(nil),                  // 16: granary.v1.ExpectedDocument
-	(*ListTestQuestionsRequest)(nil),          // 17: granary.v1.ListTestQuestionsRequest
-	(*ListTestQuestionsResponse)(nil),         // 18: granary.v1.ListTestQuestionsResponse
-	(*SuggestTestQuestionsRequest)(nil),       // 19: granary.v1.SuggestTestQuestionsRequest
-	(*SuggestTestQuestionsResponse)(nil),      // 20: granary.v1.SuggestTestQuestionsResponse
-	(*SetTestQuestionsRequest)(nil),           // 21: granary.v1.SetTestQuestionsRequest
-	(*SetTestQuestionsResponse)(nil),          // 22: granary.v1.SetTestQuestionsResponse
-	(*DeleteTestQuestionsRequest)(nil),        // 23: granary.v1.DeleteTestQuestionsRequest
-	(*DeleteTestQuestionsResponse)(nil),       // 24: granary.v1.DeleteTestQuestionsResponse
-	(*TestRun)(nil),                           // 25: granary.v1.TestRun
-	(*TestResult)(nil),                        // 26: granary.v1.TestResult
-	(*CreateTestRunRequest)(nil),              // 27: granary.v1.CreateTestRunRequest
-	(*CreateTestRunResponse)(nil),             // 28: granary.v1.CreateTestRunResponse
-	(*ListTestRunsRequest)(nil),               // 29: granary.v1.ListTestRunsRequest
-	(*ListTestRunsResponse)(nil),              // 30: granary.v1.ListTestRunsResponse
-	(*GetTestRunRequest)(nil),                 // 31: granary.v1.GetTestRunRequest
-	(*GetTestRunResponse)(nil),                // 32: granary.v1.GetTestRunResponse
-	(*AnswerScore)(nil),                       // 33: granary.v1.AnswerScore
-	(*TestAnswersRequest)(nil),                // 34: granary.v1.TestAnswersRequest
-	(*TestAnswersResponse)(nil),               // 35: granary.v1.TestAnswersResponse
-	(DocumentState)(0),                        // 36: granary.v1.DocumentState
-	(*timestamppb.Timestamp)(nil),             // 37: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),               // 38: google.protobuf.Duration
-	(*AnswerStatement)(nil),                   // 39: granary.v1.AnswerStatement
-	(*Hit)(nil),                               // 40: granary.v1.Hit
-	(AnswerOutcome)(0),                        // 41: granary.v1.AnswerOutcome
-	(*RetrievalConfig)(nil),                   // 42: granary.v1.RetrievalConfig
+	(ReviewState)(0),                          // 0: granary.v1.ReviewState
+	(*GetAnalyticsRequest)(nil),               // 1: granary.v1.GetAnalyticsRequest
+	(*GetAnalyticsResponse)(nil),              // 2: granary.v1.GetAnalyticsResponse
+	(*StateCount)(nil),                        // 3: granary.v1.StateCount
+	(*IndexHealth)(nil),                       // 4: granary.v1.IndexHealth
+	(*SearchCount)(nil),                       // 5: granary.v1.SearchCount
+	(*UnansweredQuestion)(nil),                // 6: granary.v1.UnansweredQuestion
+	(*ListUnansweredQuestionsRequest)(nil),    // 7: granary.v1.ListUnansweredQuestionsRequest
+	(*ListUnansweredQuestionsResponse)(nil),   // 8: granary.v1.ListUnansweredQuestionsResponse
+	(*FrequentQuery)(nil),                     // 9: granary.v1.FrequentQuery
+	(*ListFrequentQueriesRequest)(nil),        // 10: granary.v1.ListFrequentQueriesRequest
+	(*ListFrequentQueriesResponse)(nil),       // 11: granary.v1.ListFrequentQueriesResponse
+	(*DeleteUnansweredQuestionsRequest)(nil),  // 12: granary.v1.DeleteUnansweredQuestionsRequest
+	(*DeleteUnansweredQuestionsResponse)(nil), // 13: granary.v1.DeleteUnansweredQuestionsResponse
+	(*GetSharedAnswerRequest)(nil),            // 14: granary.v1.GetSharedAnswerRequest
+	(*GetSharedAnswerResponse)(nil),           // 15: granary.v1.GetSharedAnswerResponse
+	(*TestQuestion)(nil),                      // 16: granary.v1.TestQuestion
+	(*ExpectedDocument)(nil),                  // 17: granary.v1.ExpectedDocument
+	(*ListTestQuestionsRequest)(nil),          // 18: granary.v1.ListTestQuestionsRequest
+	(*ListTestQuestionsResponse)(nil),         // 19: granary.v1.ListTestQuestionsResponse
+	(*SuggestTestQuestionsRequest)(nil),       // 20: granary.v1.SuggestTestQuestionsRequest
+	(*SuggestTestQuestionsResponse)(nil),      // 21: granary.v1.SuggestTestQuestionsResponse
+	(*SetTestQuestionsRequest)(nil),           // 22: granary.v1.SetTestQuestionsRequest
+	(*SetTestQuestionsResponse)(nil),          // 23: granary.v1.SetTestQuestionsResponse
+	(*DeleteTestQuestionsRequest)(nil),        // 24: granary.v1.DeleteTestQuestionsRequest
+	(*DeleteTestQuestionsResponse)(nil),       // 25: granary.v1.DeleteTestQuestionsResponse
+	(*TestRun)(nil),                           // 26: granary.v1.TestRun
+	(*TestResult)(nil),                        // 27: granary.v1.TestResult
+	(*CreateTestRunRequest)(nil),              // 28: granary.v1.CreateTestRunRequest
+	(*CreateTestRunResponse)(nil),             // 29: granary.v1.CreateTestRunResponse
+	(*ListTestRunsRequest)(nil),               // 30: granary.v1.ListTestRunsRequest
+	(*ListTestRunsResponse)(nil),              // 31: granary.v1.ListTestRunsResponse
+	(*GetTestRunRequest)(nil),                 // 32: granary.v1.GetTestRunRequest
+	(*GetTestRunResponse)(nil),                // 33: granary.v1.GetTestRunResponse
+	(*AnswerScore)(nil),                       // 34: granary.v1.AnswerScore
+	(*TestAnswersRequest)(nil),                // 35: granary.v1.TestAnswersRequest
+	(*TestAnswersResponse)(nil),               // 36: granary.v1.TestAnswersResponse
+	(*ReviewItem)(nil),                        // 37: granary.v1.ReviewItem
+	(*ReviewedAnswer)(nil),                    // 38: granary.v1.ReviewedAnswer
+	(*ListReviewItemsRequest)(nil),            // 39: granary.v1.ListReviewItemsRequest
+	(*ListReviewItemsResponse)(nil),           // 40: granary.v1.ListReviewItemsResponse
+	(*GetReviewItemRequest)(nil),              // 41: granary.v1.GetReviewItemRequest
+	(*GetReviewItemResponse)(nil),             // 42: granary.v1.GetReviewItemResponse
+	(*UpdateReviewItemRequest)(nil),           // 43: granary.v1.UpdateReviewItemRequest
+	(*UpdateReviewItemResponse)(nil),          // 44: granary.v1.UpdateReviewItemResponse
+	(*ReviewSettings)(nil),                    // 45: granary.v1.ReviewSettings
+	(*GetReviewSettingsRequest)(nil),          // 46: granary.v1.GetReviewSettingsRequest
+	(*GetReviewSettingsResponse)(nil),         // 47: granary.v1.GetReviewSettingsResponse
+	(*UpdateReviewSettingsRequest)(nil),       // 48: granary.v1.UpdateReviewSettingsRequest
+	(*UpdateReviewSettingsResponse)(nil),      // 49: granary.v1.UpdateReviewSettingsResponse
+	(DocumentState)(0),                        // 50: granary.v1.DocumentState
+	(*timestamppb.Timestamp)(nil),             // 51: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),               // 52: google.protobuf.Duration
+	(*AnswerStatement)(nil),                   // 53: granary.v1.AnswerStatement
+	(*Hit)(nil),                               // 54: granary.v1.Hit
+	(AnswerOutcome)(0),                        // 55: granary.v1.AnswerOutcome
+	(*RetrievalConfig)(nil),                   // 56: granary.v1.RetrievalConfig
+	(*Feedback)(nil),                          // 57: granary.v1.Feedback
+	(AnswerLog)(0),                            // 58: granary.v1.AnswerLog
 }
 var file_granary_v1_quality_proto_depIdxs = []int32{
-	2,  // 0: granary.v1.GetAnalyticsResponse.states:type_name -> granary.v1.StateCount
-	3,  // 1: granary.v1.GetAnalyticsResponse.index:type_name -> granary.v1.IndexHealth
-	4,  // 2: granary.v1.GetAnalyticsResponse.hours:type_name -> granary.v1.SearchCount
-	4,  // 3: granary.v1.GetAnalyticsResponse.days:type_name -> granary.v1.SearchCount
-	36, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
-	37, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
-	38, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
-	37, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
-	5,  // 8: granary.v1.ListUnansweredQuestionsResponse.questions:type_name -> granary.v1.UnansweredQuestion
-	37, // 9: granary.v1.FrequentQuery.last_time:type_name -> google.protobuf.Timestamp
-	8,  // 10: granary.v1.ListFrequentQueriesResponse.queries:type_name -> granary.v1.FrequentQuery
-	39, // 11: granary.v1.GetSharedAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
-	40, // 12: granary.v1.GetSharedAnswerResponse.hits:type_name -> granary.v1.Hit
-	41, // 13: granary.v1.GetSharedAnswerResponse.outcome:type_name -> granary.v1.AnswerOutcome
-	16, // 14: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
-	15, // 15: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	15, // 16: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	15, // 17: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
-	15, // 18: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	37, // 19: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
-	42, // 20: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
-	26, // 21: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
-	33, // 22: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
-	33, // 23: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
-	42, // 24: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	25, // 25: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
-	38, // 26: granary.v1.CreateTestRunResponse.interim_time_left:type_name -> google.protobuf.Duration
-	25, // 27: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
-	25, // 28: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
-	42, // 29: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	15, // 30: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
-	26, // 31: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
-	25, // 32: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
-	0,  // 33: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
-	6,  // 34: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
-	9,  // 35: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
-	11, // 36: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
-	13, // 37: granary.v1.QualityService.GetSharedAnswer:input_type -> granary.v1.GetSharedAnswerRequest
-	17, // 38: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
-	19, // 39: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
-	21, // 40: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
-	23, // 41: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
-	27, // 42: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
-	34, // 43: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
-	29, // 44: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
-	31, // 45: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
-	1,  // 46: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
-	7,  // 47: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
-	10, // 48: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
-	12, // 49: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
-	14, // 50: granary.v1.QualityService.GetSharedAnswer:output_type -> granary.v1.GetSharedAnswerResponse
-	18, // 51: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
-	20, // 52: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
-	22, // 53: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
-	24, // 54: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
-	28, // 55: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
-	35, // 56: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
-	30, // 57: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
-	32, // 58: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
-	46, // [46:59] is the sub-list for method output_type
-	33, // [33:46] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	3,  // 0: granary.v1.GetAnalyticsResponse.states:type_name -> granary.v1.StateCount
+	4,  // 1: granary.v1.GetAnalyticsResponse.index:type_name -> granary.v1.IndexHealth
+	5,  // 2: granary.v1.GetAnalyticsResponse.hours:type_name -> granary.v1.SearchCount
+	5,  // 3: granary.v1.GetAnalyticsResponse.days:type_name -> granary.v1.SearchCount
+	50, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
+	51, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
+	52, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
+	51, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
+	6,  // 8: granary.v1.ListUnansweredQuestionsResponse.questions:type_name -> granary.v1.UnansweredQuestion
+	51, // 9: granary.v1.FrequentQuery.last_time:type_name -> google.protobuf.Timestamp
+	9,  // 10: granary.v1.ListFrequentQueriesResponse.queries:type_name -> granary.v1.FrequentQuery
+	53, // 11: granary.v1.GetSharedAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	54, // 12: granary.v1.GetSharedAnswerResponse.hits:type_name -> granary.v1.Hit
+	55, // 13: granary.v1.GetSharedAnswerResponse.outcome:type_name -> granary.v1.AnswerOutcome
+	17, // 14: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
+	16, // 15: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	16, // 16: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	16, // 17: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
+	16, // 18: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	51, // 19: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
+	56, // 20: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
+	27, // 21: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
+	34, // 22: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
+	34, // 23: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
+	56, // 24: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	26, // 25: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
+	52, // 26: granary.v1.CreateTestRunResponse.interim_time_left:type_name -> google.protobuf.Duration
+	26, // 27: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
+	26, // 28: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
+	56, // 29: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	16, // 30: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
+	27, // 31: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
+	26, // 32: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
+	0,  // 33: granary.v1.ReviewItem.state:type_name -> granary.v1.ReviewState
+	57, // 34: granary.v1.ReviewItem.feedback:type_name -> granary.v1.Feedback
+	51, // 35: granary.v1.ReviewItem.last_time:type_name -> google.protobuf.Timestamp
+	55, // 36: granary.v1.ReviewItem.outcome:type_name -> granary.v1.AnswerOutcome
+	53, // 37: granary.v1.ReviewedAnswer.statements:type_name -> granary.v1.AnswerStatement
+	54, // 38: granary.v1.ReviewedAnswer.passages:type_name -> granary.v1.Hit
+	55, // 39: granary.v1.ReviewedAnswer.outcome:type_name -> granary.v1.AnswerOutcome
+	0,  // 40: granary.v1.ListReviewItemsRequest.state:type_name -> granary.v1.ReviewState
+	37, // 41: granary.v1.ListReviewItemsResponse.items:type_name -> granary.v1.ReviewItem
+	37, // 42: granary.v1.GetReviewItemResponse.item:type_name -> granary.v1.ReviewItem
+	38, // 43: granary.v1.GetReviewItemResponse.answer:type_name -> granary.v1.ReviewedAnswer
+	0,  // 44: granary.v1.UpdateReviewItemRequest.state:type_name -> granary.v1.ReviewState
+	16, // 45: granary.v1.UpdateReviewItemRequest.test_question:type_name -> granary.v1.TestQuestion
+	58, // 46: granary.v1.ReviewSettings.answer_log:type_name -> granary.v1.AnswerLog
+	45, // 47: granary.v1.GetReviewSettingsResponse.settings:type_name -> granary.v1.ReviewSettings
+	45, // 48: granary.v1.UpdateReviewSettingsRequest.settings:type_name -> granary.v1.ReviewSettings
+	45, // 49: granary.v1.UpdateReviewSettingsResponse.settings:type_name -> granary.v1.ReviewSettings
+	1,  // 50: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
+	7,  // 51: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
+	10, // 52: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
+	12, // 53: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
+	14, // 54: granary.v1.QualityService.GetSharedAnswer:input_type -> granary.v1.GetSharedAnswerRequest
+	39, // 55: granary.v1.QualityService.ListReviewItems:input_type -> granary.v1.ListReviewItemsRequest
+	41, // 56: granary.v1.QualityService.GetReviewItem:input_type -> granary.v1.GetReviewItemRequest
+	43, // 57: granary.v1.QualityService.UpdateReviewItem:input_type -> granary.v1.UpdateReviewItemRequest
+	46, // 58: granary.v1.QualityService.GetReviewSettings:input_type -> granary.v1.GetReviewSettingsRequest
+	48, // 59: granary.v1.QualityService.UpdateReviewSettings:input_type -> granary.v1.UpdateReviewSettingsRequest
+	18, // 60: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
+	20, // 61: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
+	22, // 62: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
+	24, // 63: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
+	28, // 64: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
+	35, // 65: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
+	30, // 66: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
+	32, // 67: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
+	2,  // 68: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
+	8,  // 69: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
+	11, // 70: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
+	13, // 71: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
+	15, // 72: granary.v1.QualityService.GetSharedAnswer:output_type -> granary.v1.GetSharedAnswerResponse
+	40, // 73: granary.v1.QualityService.ListReviewItems:output_type -> granary.v1.ListReviewItemsResponse
+	42, // 74: granary.v1.QualityService.GetReviewItem:output_type -> granary.v1.GetReviewItemResponse
+	44, // 75: granary.v1.QualityService.UpdateReviewItem:output_type -> granary.v1.UpdateReviewItemResponse
+	47, // 76: granary.v1.QualityService.GetReviewSettings:output_type -> granary.v1.GetReviewSettingsResponse
+	49, // 77: granary.v1.QualityService.UpdateReviewSettings:output_type -> granary.v1.UpdateReviewSettingsResponse
+	19, // 78: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
+	21, // 79: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
+	23, // 80: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
+	25, // 81: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
+	29, // 82: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
+	36, // 83: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
+	31, // 84: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
+	33, // 85: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
+	68, // [68:86] is the sub-list for method output_type
+	50, // [50:68] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_quality_proto_init() }
@@ -2608,13 +3594,14 @@ func file_granary_v1_quality_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_quality_proto_rawDesc), len(file_granary_v1_quality_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   36,
+			NumEnums:      1,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_granary_v1_quality_proto_goTypes,
 		DependencyIndexes: file_granary_v1_quality_proto_depIdxs,
+		EnumInfos:         file_granary_v1_quality_proto_enumTypes,
 		MessageInfos:      file_granary_v1_quality_proto_msgTypes,
 	}.Build()
 	File_granary_v1_quality_proto = out.File

@@ -222,9 +222,15 @@ type GiveFeedbackRequest struct {
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
 	// sources of the answer. Set it only with the user's consent.
-	ShareAnswer   *SharedTurn `protobuf:"bytes,1170,opt,name=share_answer,json=shareAnswer,proto3" json:"share_answer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ShareAnswer *SharedTurn `protobuf:"bytes,1170,opt,name=share_answer,json=shareAnswer,proto3" json:"share_answer,omitempty"`
+	// The answer_token of AskResponse. It records the sources of the answer, which decide who may review the
+	// feedback.
+	AnswerToken string `protobuf:"bytes,4,opt,name=answer_token,json=answerToken,proto3" json:"answer_token,omitempty"`
+	// Also shares the answer in answer_token. Set it only with the user's consent. To share it later, repeat the
+	// call with the same request_id.
+	ShareAnswerToken bool `protobuf:"varint,5,opt,name=share_answer_token,json=shareAnswerToken,proto3" json:"share_answer_token,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GiveFeedbackRequest) Reset() {
@@ -283,6 +289,20 @@ func (x *GiveFeedbackRequest) GetShareAnswer() *SharedTurn {
 		return x.ShareAnswer
 	}
 	return nil
+}
+
+func (x *GiveFeedbackRequest) GetAnswerToken() string {
+	if x != nil {
+		return x.AnswerToken
+	}
+	return ""
+}
+
+func (x *GiveFeedbackRequest) GetShareAnswerToken() bool {
+	if x != nil {
+		return x.ShareAnswerToken
+	}
+	return false
 }
 
 // Names a turn of a saved conversation.
@@ -2160,13 +2180,15 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x12$\n" +
 	"\ranswer_shared\x18\x92\t \x01(\bR\fanswerSharedB\b\n" +
-	"\x06_chunk\"\x99\x02\n" +
+	"\x06_chunk\"\xf8\x02\n" +
 	"\x13GiveFeedbackRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x128\n" +
 	"\bfeedback\x18\x02 \x01(\v2\x14.granary.v1.FeedbackB\x06\xbaH\x03\xc8\x01\x01R\bfeedback\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12:\n" +
-	"\fshare_answer\x18\x92\t \x01(\v2\x16.granary.v1.SharedTurnR\vshareAnswer\"\x8f\x01\n" +
+	"\fshare_answer\x18\x92\t \x01(\v2\x16.granary.v1.SharedTurnR\vshareAnswer\x12/\n" +
+	"\fanswer_token\x18\x04 \x01(\tB\f\xbaH\x06r\x04\x18\x80\x80\b\x80\x01\x01R\vanswerToken\x12,\n" +
+	"\x12share_answer_token\x18\x05 \x01(\bR\x10shareAnswerToken\"\x8f\x01\n" +
 	"\n" +
 	"SharedTurn\x12]\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12\"\n" +

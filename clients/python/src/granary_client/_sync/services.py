@@ -243,27 +243,6 @@ class AccessRuleService:
         return self._connection.call("granary.v1.AccessRuleService/ExplainAccess", request, v1.ExplainAccessResponse, timeout)
 
 
-class AccountService:
-    """Shows members their own account, whether they signed in with a password or with single sign-on.
-    Passwords and second factors are changed with SessionService, which asks for them again.
-    """
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def get_account(self, request: v1.GetAccountRequest | None = None, *, timeout: float | None = None) -> v1.GetAccountResponse:
-        """Returns the caller's account. It is unset if the caller is not a member. Errors:
-        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
-        """
-        return self._connection.call("granary.v1.AccountService/GetAccount", request or v1.GetAccountRequest(), v1.GetAccountResponse, timeout)
-
-    def revoke_sessions(self, request: v1.RevokeSessionsRequest, *, timeout: float | None = None) -> None:
-        """Ends sessions of the caller on every node within one second. Succeeds with a warning if the
-        caller has no such session. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
-        """
-        self._connection.call("granary.v1.AccountService/RevokeSessions", request, Message, timeout)
-
-
 class DocumentService:
     """Adds, reads, updates and deletes the documents of a knowledge base."""
 
@@ -442,71 +421,6 @@ class DocumentService:
         return self._connection.call("granary.v1.DocumentService/ListTableDeclarations", request, v1.ListTableDeclarationsResponse, timeout)
 
 
-class ConnectorService:
-    """Keeps a knowledge base in sync with external sources, such as a bucket, a drive or a wiki. Each
-    run adds new and changed items, updates their permissions, and deletes the documents of removed
-    items. The websites of SiteService are the connectors of the type website.
-    """
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def list_connector_types(self, request: v1.ListConnectorTypesRequest | None = None, *, timeout: float | None = None) -> v1.ListConnectorTypesResponse:
-        """Lists the types of connectors that this server has, with their settings."""
-        return self._connection.call("granary.v1.ConnectorService/ListConnectorTypes", request or v1.ListConnectorTypesRequest(), v1.ListConnectorTypesResponse, timeout)
-
-    def create_connector(self, request: v1.CreateConnectorRequest, *, timeout: float | None = None) -> v1.CreateConnectorResponse:
-        """Checks the connection and adds a connector. With an interval, the first run starts immediately;
-        otherwise call RunConnector. Errors: those of CheckConnector, ALREADY_EXISTS (CONNECTOR_EXISTS),
-        RESOURCE_EXHAUSTED (TOO_MANY) above 100 connectors.
-        """
-        return self._connection.call("granary.v1.ConnectorService/CreateConnector", request, v1.CreateConnectorResponse, timeout)
-
-    def get_connector(self, request: v1.GetConnectorRequest, *, timeout: float | None = None) -> v1.GetConnectorResponse:
-        """Returns a connector and its status, without secrets. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
-        return self._connection.call("granary.v1.ConnectorService/GetConnector", request, v1.GetConnectorResponse, timeout)
-
-    def list_connectors(self, request: v1.ListConnectorsRequest, *, timeout: float | None = None) -> v1.ListConnectorsResponse:
-        """Lists the connectors of a knowledge base, ordered by name."""
-        return self._connection.call("granary.v1.ConnectorService/ListConnectors", request, v1.ListConnectorsResponse, timeout)
-
-    def update_connector(self, request: v1.UpdateConnectorRequest, *, timeout: float | None = None) -> v1.UpdateConnectorResponse:
-        """Updates a connector, for example to rotate its credentials. New settings are checked first, and
-        restart a run in progress. Errors: those of CheckConnector, NOT_FOUND (CONNECTOR_NOT_FOUND).
-        """
-        return self._connection.call("granary.v1.ConnectorService/UpdateConnector", request, v1.UpdateConnectorResponse, timeout)
-
-    def delete_connector(self, request: v1.DeleteConnectorRequest, *, timeout: float | None = None) -> None:
-        """Stops a connector and removes it. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
-        self._connection.call("granary.v1.ConnectorService/DeleteConnector", request, Message, timeout)
-
-    def run_connector(self, request: v1.RunConnectorRequest, *, timeout: float | None = None) -> v1.RunConnectorResponse:
-        """Starts a run and returns immediately. Track it with GetConnector or ListConnectorRuns. If a run
-        is in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
-        and the run in progress was started without it.
-        """
-        return self._connection.call("granary.v1.ConnectorService/RunConnector", request, v1.RunConnectorResponse, timeout)
-
-    def list_connector_runs(self, request: v1.ListConnectorRunsRequest, *, timeout: float | None = None) -> v1.ListConnectorRunsResponse:
-        """Lists the last 20 runs of a connector, newest first."""
-        return self._connection.call("granary.v1.ConnectorService/ListConnectorRuns", request, v1.ListConnectorRunsResponse, timeout)
-
-    def check_connector(self, request: v1.CheckConnectorRequest, *, timeout: float | None = None) -> v1.CheckConnectorResponse:
-        """Tests the address, the credentials and their scopes, and stores nothing. If the source can tell
-        who may read an item, it also compares the readers of a few items. Errors:
-        INVALID_ARGUMENT (CONNECTOR_SETTING_INVALID), FAILED_PRECONDITION
-        (CONNECTOR_CREDENTIALS_REJECTED, CONNECTOR_ADDRESS_WRONG, CONNECTOR_SCOPE_MISSING,
-        CONNECTOR_THROTTLED, CONNECTOR_UNAVAILABLE). The metadata setting names the setting to fix.
-        """
-        return self._connection.call("granary.v1.ConnectorService/CheckConnector", request, v1.CheckConnectorResponse, timeout)
-
-    def preview_connector(self, request: v1.PreviewConnectorRequest, *, timeout: float | None = None) -> v1.PreviewConnectorResponse:
-        """Reports what a run would do (a dry run). It lists the source, and fetches and changes nothing.
-        Errors: those of CheckConnector.
-        """
-        return self._connection.call("granary.v1.ConnectorService/PreviewConnector", request, v1.PreviewConnectorResponse, timeout)
-
-
 class SearchService:
     """Searches a knowledge base and collects relevance feedback."""
 
@@ -601,6 +515,196 @@ class AskService:
         Errors: NOT_FOUND (ANSWER_NOT_FOUND).
         """
         return self._connection.call("granary.v1.AskService/DeleteAnswer", request, v1.DeleteAnswerResponse, timeout)
+
+
+class QualityService:
+    """Search analytics and relevance evaluation for a knowledge base."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_analytics(self, request: v1.GetAnalyticsRequest, *, timeout: float | None = None) -> v1.GetAnalyticsResponse:
+        """Returns document and chunk counts by state, search volume over time, ratings and index health."""
+        return self._connection.call("granary.v1.QualityService/GetAnalytics", request, v1.GetAnalyticsResponse, timeout)
+
+    def list_unanswered_questions(self, request: v1.ListUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.ListUnansweredQuestionsResponse:
+        """Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+        Returns up to 200, most frequent first.
+        """
+        return self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
+
+    def list_frequent_queries(self, request: v1.ListFrequentQueriesRequest, *, timeout: float | None = None) -> v1.ListFrequentQueriesResponse:
+        """Lists up to 100 queries that were searched for in the last 30 days, most frequent first."""
+        return self._connection.call("granary.v1.QualityService/ListFrequentQueries", request, v1.ListFrequentQueriesResponse, timeout)
+
+    def delete_unanswered_questions(self, request: v1.DeleteUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteUnansweredQuestionsResponse:
+        """Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+        queries are ignored.
+        """
+        return self._connection.call("granary.v1.QualityService/DeleteUnansweredQuestions", request, v1.DeleteUnansweredQuestionsResponse, timeout)
+
+    def get_shared_answer(self, request: v1.GetSharedAnswerRequest, *, timeout: float | None = None) -> v1.GetSharedAnswerResponse:
+        """Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+        Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.QualityService/GetSharedAnswer", request, v1.GetSharedAnswerResponse, timeout)
+
+    def list_review_items(self, request: v1.ListReviewItemsRequest, *, timeout: float | None = None) -> v1.ListReviewItemsResponse:
+        """Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log.
+        Errors: those of ListFeedback, unless the setting restricted_editors admits the caller.
+        """
+        return self._connection.call("granary.v1.QualityService/ListReviewItems", request, v1.ListReviewItemsResponse, timeout)
+
+    def get_review_item(self, request: v1.GetReviewItemRequest, *, timeout: float | None = None) -> v1.GetReviewItemResponse:
+        """Returns an item of the inbox with its answer and the passages that the LLM read.
+        Errors: those of ListReviewItems; NOT_FOUND (REVIEW_ITEM_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.QualityService/GetReviewItem", request, v1.GetReviewItemResponse, timeout)
+
+    def update_review_item(self, request: v1.UpdateReviewItemRequest, *, timeout: float | None = None) -> v1.UpdateReviewItemResponse:
+        """Resolves, dismisses or reopens an item, and can keep its question as a test.
+        Errors: those of GetReviewItem and SetTestQuestions.
+        """
+        return self._connection.call("granary.v1.QualityService/UpdateReviewItem", request, v1.UpdateReviewItemResponse, timeout)
+
+    def get_review_settings(self, request: v1.GetReviewSettingsRequest | None = None, *, timeout: float | None = None) -> v1.GetReviewSettingsResponse:
+        """Returns whether the tenant logs answers, and who can review them."""
+        return self._connection.call("granary.v1.QualityService/GetReviewSettings", request or v1.GetReviewSettingsRequest(), v1.GetReviewSettingsResponse, timeout)
+
+    def update_review_settings(self, request: v1.UpdateReviewSettingsRequest, *, timeout: float | None = None) -> v1.UpdateReviewSettingsResponse:
+        """Replaces the settings. The log covers only later questions. Turning it off erases it, making it anonymous
+        erases its named entries, and a shorter retention applies to all. Repeat the call after an error.
+        """
+        return self._connection.call("granary.v1.QualityService/UpdateReviewSettings", request, v1.UpdateReviewSettingsResponse, timeout)
+
+    def list_test_questions(self, request: v1.ListTestQuestionsRequest, *, timeout: float | None = None) -> v1.ListTestQuestionsResponse:
+        """Lists all test questions (the evaluation set), oldest first."""
+        return self._connection.call("granary.v1.QualityService/ListTestQuestions", request, v1.ListTestQuestionsResponse, timeout)
+
+    def suggest_test_questions(self, request: v1.SuggestTestQuestionsRequest, *, timeout: float | None = None) -> v1.SuggestTestQuestionsResponse:
+        """Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
+        test question is paired with the documents last rated 4 or 5 for it. Save the suggestions with
+        SetTestQuestions.
+        """
+        return self._connection.call("granary.v1.QualityService/SuggestTestQuestions", request, v1.SuggestTestQuestionsResponse, timeout)
+
+    def set_test_questions(self, request: v1.SetTestQuestionsRequest, *, timeout: float | None = None) -> v1.SetTestQuestionsResponse:
+        """Adds or replaces test questions atomically. A question with an id replaces the existing one.
+        Errors: NOT_FOUND (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS
+        (TEST_QUESTION_EXISTS), FAILED_PRECONDITION (TEST_SET_FULL).
+        """
+        return self._connection.call("granary.v1.QualityService/SetTestQuestions", request, v1.SetTestQuestionsResponse, timeout)
+
+    def delete_test_questions(self, request: v1.DeleteTestQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteTestQuestionsResponse:
+        """Deletes test questions. Unknown ids are ignored."""
+        return self._connection.call("granary.v1.QualityService/DeleteTestQuestions", request, v1.DeleteTestQuestionsResponse, timeout)
+
+    def create_test_run(self, request: v1.CreateTestRunRequest, *, timeout: float | None = None) -> v1.CreateTestRunResponse:
+        """Runs an evaluation: searches for each test question and records the rank of the expected
+        result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
+        (TEST_SET_EMPTY), and those of Search.
+        """
+        return self._connection.call("granary.v1.QualityService/CreateTestRun", request, v1.CreateTestRunResponse, timeout)
+
+    def test_answers(self, request: v1.TestAnswersRequest, *, silence: float | None = None) -> Generator[v1.TestAnswersResponse, None]:
+        """Runs an evaluation of answers: asks each test question, and streams its result. The last message
+        has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
+        """
+        return self._connection.receive("granary.v1.QualityService/TestAnswers", request, v1.TestAnswersResponse, silence)
+
+    def list_test_runs(self, request: v1.ListTestRunsRequest, *, timeout: float | None = None) -> v1.ListTestRunsResponse:
+        """Lists the last 100 test runs, newest first, without their per-question results."""
+        return self._connection.call("granary.v1.QualityService/ListTestRuns", request, v1.ListTestRunsResponse, timeout)
+
+    def get_test_run(self, request: v1.GetTestRunRequest, *, timeout: float | None = None) -> v1.GetTestRunResponse:
+        """Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND)."""
+        return self._connection.call("granary.v1.QualityService/GetTestRun", request, v1.GetTestRunResponse, timeout)
+
+
+class AccountService:
+    """Shows members their own account, whether they signed in with a password or with single sign-on.
+    Passwords and second factors are changed with SessionService, which asks for them again.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_account(self, request: v1.GetAccountRequest | None = None, *, timeout: float | None = None) -> v1.GetAccountResponse:
+        """Returns the caller's account. It is unset if the caller is not a member. Errors:
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.AccountService/GetAccount", request or v1.GetAccountRequest(), v1.GetAccountResponse, timeout)
+
+    def revoke_sessions(self, request: v1.RevokeSessionsRequest, *, timeout: float | None = None) -> None:
+        """Ends sessions of the caller on every node within one second. Succeeds with a warning if the
+        caller has no such session. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        self._connection.call("granary.v1.AccountService/RevokeSessions", request, Message, timeout)
+
+
+class ConnectorService:
+    """Keeps a knowledge base in sync with external sources, such as a bucket, a drive or a wiki. Each
+    run adds new and changed items, updates their permissions, and deletes the documents of removed
+    items. The websites of SiteService are the connectors of the type website.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def list_connector_types(self, request: v1.ListConnectorTypesRequest | None = None, *, timeout: float | None = None) -> v1.ListConnectorTypesResponse:
+        """Lists the types of connectors that this server has, with their settings."""
+        return self._connection.call("granary.v1.ConnectorService/ListConnectorTypes", request or v1.ListConnectorTypesRequest(), v1.ListConnectorTypesResponse, timeout)
+
+    def create_connector(self, request: v1.CreateConnectorRequest, *, timeout: float | None = None) -> v1.CreateConnectorResponse:
+        """Checks the connection and adds a connector. With an interval, the first run starts immediately;
+        otherwise call RunConnector. Errors: those of CheckConnector, ALREADY_EXISTS (CONNECTOR_EXISTS),
+        RESOURCE_EXHAUSTED (TOO_MANY) above 100 connectors.
+        """
+        return self._connection.call("granary.v1.ConnectorService/CreateConnector", request, v1.CreateConnectorResponse, timeout)
+
+    def get_connector(self, request: v1.GetConnectorRequest, *, timeout: float | None = None) -> v1.GetConnectorResponse:
+        """Returns a connector and its status, without secrets. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
+        return self._connection.call("granary.v1.ConnectorService/GetConnector", request, v1.GetConnectorResponse, timeout)
+
+    def list_connectors(self, request: v1.ListConnectorsRequest, *, timeout: float | None = None) -> v1.ListConnectorsResponse:
+        """Lists the connectors of a knowledge base, ordered by name."""
+        return self._connection.call("granary.v1.ConnectorService/ListConnectors", request, v1.ListConnectorsResponse, timeout)
+
+    def update_connector(self, request: v1.UpdateConnectorRequest, *, timeout: float | None = None) -> v1.UpdateConnectorResponse:
+        """Updates a connector, for example to rotate its credentials. New settings are checked first, and
+        restart a run in progress. Errors: those of CheckConnector, NOT_FOUND (CONNECTOR_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.ConnectorService/UpdateConnector", request, v1.UpdateConnectorResponse, timeout)
+
+    def delete_connector(self, request: v1.DeleteConnectorRequest, *, timeout: float | None = None) -> None:
+        """Stops a connector and removes it. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
+        self._connection.call("granary.v1.ConnectorService/DeleteConnector", request, Message, timeout)
+
+    def run_connector(self, request: v1.RunConnectorRequest, *, timeout: float | None = None) -> v1.RunConnectorResponse:
+        """Starts a run and returns immediately. Track it with GetConnector or ListConnectorRuns. If a run
+        is in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+        and the run in progress was started without it.
+        """
+        return self._connection.call("granary.v1.ConnectorService/RunConnector", request, v1.RunConnectorResponse, timeout)
+
+    def list_connector_runs(self, request: v1.ListConnectorRunsRequest, *, timeout: float | None = None) -> v1.ListConnectorRunsResponse:
+        """Lists the last 20 runs of a connector, newest first."""
+        return self._connection.call("granary.v1.ConnectorService/ListConnectorRuns", request, v1.ListConnectorRunsResponse, timeout)
+
+    def check_connector(self, request: v1.CheckConnectorRequest, *, timeout: float | None = None) -> v1.CheckConnectorResponse:
+        """Tests the address, the credentials and their scopes, and stores nothing. If the source can tell
+        who may read an item, it also compares the readers of a few items. Errors:
+        INVALID_ARGUMENT (CONNECTOR_SETTING_INVALID), FAILED_PRECONDITION
+        (CONNECTOR_CREDENTIALS_REJECTED, CONNECTOR_ADDRESS_WRONG, CONNECTOR_SCOPE_MISSING,
+        CONNECTOR_THROTTLED, CONNECTOR_UNAVAILABLE). The metadata setting names the setting to fix.
+        """
+        return self._connection.call("granary.v1.ConnectorService/CheckConnector", request, v1.CheckConnectorResponse, timeout)
+
+    def preview_connector(self, request: v1.PreviewConnectorRequest, *, timeout: float | None = None) -> v1.PreviewConnectorResponse:
+        """Reports what a run would do (a dry run). It lists the source, and fetches and changes nothing.
+        Errors: those of CheckConnector.
+        """
+        return self._connection.call("granary.v1.ConnectorService/PreviewConnector", request, v1.PreviewConnectorResponse, timeout)
 
 
 class ConversationService:
@@ -1122,82 +1226,6 @@ class ProvisioningService:
         Errors: NOT_FOUND (SCIM_RESOURCE_NOT_FOUND).
         """
         self._connection.call("granary.v1.ProvisioningService/DeleteScimResource", request, Message, timeout)
-
-
-class QualityService:
-    """Search analytics and relevance evaluation for a knowledge base."""
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def get_analytics(self, request: v1.GetAnalyticsRequest, *, timeout: float | None = None) -> v1.GetAnalyticsResponse:
-        """Returns document and chunk counts by state, search volume over time, ratings and index health."""
-        return self._connection.call("granary.v1.QualityService/GetAnalytics", request, v1.GetAnalyticsResponse, timeout)
-
-    def list_unanswered_questions(self, request: v1.ListUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.ListUnansweredQuestionsResponse:
-        """Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
-        Returns up to 200, most frequent first.
-        """
-        return self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
-
-    def list_frequent_queries(self, request: v1.ListFrequentQueriesRequest, *, timeout: float | None = None) -> v1.ListFrequentQueriesResponse:
-        """Lists up to 100 queries that were searched for in the last 30 days, most frequent first."""
-        return self._connection.call("granary.v1.QualityService/ListFrequentQueries", request, v1.ListFrequentQueriesResponse, timeout)
-
-    def delete_unanswered_questions(self, request: v1.DeleteUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteUnansweredQuestionsResponse:
-        """Removes queries from the lists of unanswered questions and of frequent queries. Unknown
-        queries are ignored.
-        """
-        return self._connection.call("granary.v1.QualityService/DeleteUnansweredQuestions", request, v1.DeleteUnansweredQuestionsResponse, timeout)
-
-    def get_shared_answer(self, request: v1.GetSharedAnswerRequest, *, timeout: float | None = None) -> v1.GetSharedAnswerResponse:
-        """Returns the answer that a user shared with their feedback, if the caller may read all its sources.
-        Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
-        """
-        return self._connection.call("granary.v1.QualityService/GetSharedAnswer", request, v1.GetSharedAnswerResponse, timeout)
-
-    def list_test_questions(self, request: v1.ListTestQuestionsRequest, *, timeout: float | None = None) -> v1.ListTestQuestionsResponse:
-        """Lists all test questions (the evaluation set), oldest first."""
-        return self._connection.call("granary.v1.QualityService/ListTestQuestions", request, v1.ListTestQuestionsResponse, timeout)
-
-    def suggest_test_questions(self, request: v1.SuggestTestQuestionsRequest, *, timeout: float | None = None) -> v1.SuggestTestQuestionsResponse:
-        """Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
-        test question is paired with the documents last rated 4 or 5 for it. Save the suggestions with
-        SetTestQuestions.
-        """
-        return self._connection.call("granary.v1.QualityService/SuggestTestQuestions", request, v1.SuggestTestQuestionsResponse, timeout)
-
-    def set_test_questions(self, request: v1.SetTestQuestionsRequest, *, timeout: float | None = None) -> v1.SetTestQuestionsResponse:
-        """Adds or replaces test questions atomically. A question with an id replaces the existing one.
-        Errors: NOT_FOUND (TEST_QUESTION_NOT_FOUND, DOCUMENT_NOT_FOUND), ALREADY_EXISTS
-        (TEST_QUESTION_EXISTS), FAILED_PRECONDITION (TEST_SET_FULL).
-        """
-        return self._connection.call("granary.v1.QualityService/SetTestQuestions", request, v1.SetTestQuestionsResponse, timeout)
-
-    def delete_test_questions(self, request: v1.DeleteTestQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteTestQuestionsResponse:
-        """Deletes test questions. Unknown ids are ignored."""
-        return self._connection.call("granary.v1.QualityService/DeleteTestQuestions", request, v1.DeleteTestQuestionsResponse, timeout)
-
-    def create_test_run(self, request: v1.CreateTestRunRequest, *, timeout: float | None = None) -> v1.CreateTestRunResponse:
-        """Runs an evaluation: searches for each test question and records the rank of the expected
-        result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
-        (TEST_SET_EMPTY), and those of Search.
-        """
-        return self._connection.call("granary.v1.QualityService/CreateTestRun", request, v1.CreateTestRunResponse, timeout)
-
-    def test_answers(self, request: v1.TestAnswersRequest, *, silence: float | None = None) -> Generator[v1.TestAnswersResponse, None]:
-        """Runs an evaluation of answers: asks each test question, and streams its result. The last message
-        has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
-        """
-        return self._connection.receive("granary.v1.QualityService/TestAnswers", request, v1.TestAnswersResponse, silence)
-
-    def list_test_runs(self, request: v1.ListTestRunsRequest, *, timeout: float | None = None) -> v1.ListTestRunsResponse:
-        """Lists the last 100 test runs, newest first, without their per-question results."""
-        return self._connection.call("granary.v1.QualityService/ListTestRuns", request, v1.ListTestRunsResponse, timeout)
-
-    def get_test_run(self, request: v1.GetTestRunRequest, *, timeout: float | None = None) -> v1.GetTestRunResponse:
-        """Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND)."""
-        return self._connection.call("granary.v1.QualityService/GetTestRun", request, v1.GetTestRunResponse, timeout)
 
 
 class SiteService:
@@ -1818,11 +1846,12 @@ class Services:
         self.access = AccessService(connection)
         self.identity_provider = IdentityProviderService(connection)
         self.access_rule = AccessRuleService(connection)
-        self.account = AccountService(connection)
         self.document = DocumentService(connection)
-        self.connector = ConnectorService(connection)
         self.search = SearchService(connection)
         self.ask = AskService(connection)
+        self.quality = QualityService(connection)
+        self.account = AccountService(connection)
+        self.connector = ConnectorService(connection)
         self.conversation = ConversationService(connection)
         self.draft = DraftService(connection)
         self.event = EventService(connection)
@@ -1833,7 +1862,6 @@ class Services:
         self.member = MemberService(connection)
         self.session = SessionService(connection)
         self.provisioning = ProvisioningService(connection)
-        self.quality = QualityService(connection)
         self.site = SiteService(connection)
         self.tenant = TenantService(connection)
         self.tenant_admin = TenantAdminService(connection)

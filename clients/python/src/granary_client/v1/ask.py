@@ -6,7 +6,7 @@ import datetime
 
 from .._message import Enum, Message
 from .access_rule import EndUser
-from .config import RetrievalConfig
+from .config import AnswerLog, RetrievalConfig
 from .media import Figure, TimeRange
 from .search import SearchResponse, SearchTarget
 
@@ -95,6 +95,11 @@ class AskRequest(Message):
     # The user's time zone, which decides what "today" and "yesterday" mean: an IANA name such as
     # Europe/Berlin, or an offset such as -08:00. Default: UTC.
     time_zone: str = ""
+    # What you have told the user about the answer log. The log keeps no more than that, even if an admin has
+    # changed the setting since. Default: the tenant's setting.
+    announced_log: AnswerLog = AnswerLog.UNSPECIFIED
+    # Requests AskResponse.answer_token.
+    with_answer_token: bool = False
 
 
 class Turn(Message):
@@ -122,6 +127,9 @@ class AskResponse(Message):
     # With found, and in the first message of a background answer: the id of the turn that
     # conversation_id saved.
     turn_id: str = ""
+    # With end only, if the request sets with_answer_token: a signed copy of the answer and its sources, which
+    # the same caller can send to GiveFeedback for 24 hours. Empty if the answer is too long.
+    answer_token: str = ""
 
 
 class AnswerStatement(Message):
@@ -197,6 +205,9 @@ class AnswerEnd(Message):
     tokens_estimated: bool = False
     # The hits whose figures the LLM got as images, as positions in found.hits, starting at 1.
     image_hits: list[int] = []
+    # A follow-up as the LLM rewrote it to stand alone, for the query of feedback. Empty if the earlier turns
+    # may concern another knowledge base.
+    standalone_question: str = ""
 
 
 class ResearchStep(Message):

@@ -49,6 +49,16 @@ class VisionPages(Enum):
     ALL = "VISION_PAGES_ALL"
 
 
+class AnswerLog(Enum):
+    """Whether a tenant logs all questions and answers for review."""
+
+    UNSPECIFIED = "ANSWER_LOG_UNSPECIFIED"
+    OFF = "ANSWER_LOG_OFF"
+    # Without the user, the conversation and the time of day.
+    ANONYMOUS = "ANSWER_LOG_ANONYMOUS"
+    NAMED = "ANSWER_LOG_NAMED"
+
+
 class Config(Message):
     """Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
     default.

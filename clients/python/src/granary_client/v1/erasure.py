@@ -141,6 +141,8 @@ class ExportEndUserResponse(Message):
     groups: list[str] = []
     # Set if the user is a member.
     member: Member | None = None
+    # The user's questions in a named answer log, and those of the answers that they shared by token.
+    logged_questions: list[str] = []
 
 
 class EraseEndUserRequest(Message):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Enum, FieldMask, Message
-from .config import ChunkingConfig, Config, EffectiveConfig
+from .config import AnswerLog, ChunkingConfig, Config, EffectiveConfig
 from .history import History
 from .order import ListOrder
 from .replica import Replica
@@ -312,6 +312,8 @@ class GetAssistantResponse(Message):
     starter_questions: list[str] = []
     # The setting retrieval.research: whether research mode is the default.
     research: bool = False
+    # Set if the tenant logs answers. Tell users before they ask.
+    answer_log: AnswerLog = AnswerLog.UNSPECIFIED
 
 
 class UpdateKnowledgeBaseRequest(Message):

@@ -4,11 +4,25 @@ from __future__ import annotations
 
 import datetime
 
-from .._message import Message
+from .._message import Enum, Message
 from .ask import AnswerOutcome, AnswerStatement
-from .config import RetrievalConfig
+from .config import AnswerLog, RetrievalConfig
 from .document import DocumentState
-from .search import Hit
+from .search import Feedback, Hit
+
+
+class ReviewState(Enum):
+    """The list of the inbox that an item is in."""
+
+    UNSPECIFIED = "REVIEW_STATE_UNSPECIFIED"
+    # A complaint or an unanswered question waits for a reviewer. A new one reopens its item.
+    OPEN = "REVIEW_STATE_OPEN"
+    RESOLVED = "REVIEW_STATE_RESOLVED"
+    DISMISSED = "REVIEW_STATE_DISMISSED"
+    # Feedback with a rating of 4 or 5.
+    HELPFUL = "REVIEW_STATE_HELPFUL"
+    # An entry of the answer log.
+    LOGGED = "REVIEW_STATE_LOGGED"
 
 
 class GetAnalyticsRequest(Message):
@@ -379,3 +393,132 @@ class TestAnswersResponse(Message):
     query: str = ""
     # With result only: the answer in Markdown. It is not stored.
     text: str = ""
+
+
+class ReviewItem(Message):
+    """A question with the feedback on it and the times it went unanswered, or one entry of the answer log."""
+
+    id: str = ""
+    # Empty for feedback without a query.
+    question: str = ""
+    state: ReviewState = ReviewState.UNSPECIFIED
+    # The latest feedback, newest first: one entry in a list, and up to 50 in GetReviewItem.
+    feedback: list[Feedback] = []
+    feedback_count: int = 0
+    # Number of searches and questions that found no answer.
+    unanswered_count: int = 0
+    # When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+    last_time: datetime.datetime | None = None
+    # In a named answer log: who asked.
+    user: str = ""
+    # In the answer log: how the answer ended.
+    outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
+    # Some editors who can read the test questions may not read this question.
+    confidential: bool = False
+
+
+class ReviewedAnswer(Message):
+    """An answer that a user shared, or that the answer log has."""
+
+    statements: list[AnswerStatement] = []
+    # The first 200 passages that the LLM was given, which citations refer to. Their text is read from the
+    # documents, so it is empty for changed_documents.
+    passages: list[Hit] = []
+    outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
+    # The documents of passages that have a newer version now.
+    changed_documents: list[str] = []
+    # The feedback that it was shared with. Empty if it comes from the answer log.
+    feedback_id: str = ""
+
+
+class ListReviewItemsRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # Default: OPEN.
+    state: ReviewState = ReviewState.UNSPECIFIED
+    # Maximum number of results per page. Default: 50.
+    page_size: int = 0
+    # The next_page_token of the previous page.
+    page_token: str = ""
+
+
+class ListReviewItemsResponse(Message):
+    """The response of the method with this name."""
+
+    items: list[ReviewItem] = []
+    # Token for the next page. Empty on the last page.
+    next_page_token: str = ""
+    # The caller may not see all documents, and so gets only the items whose sources they may read.
+    restricted: bool = False
+
+
+class GetReviewItemRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    id: str = ""
+
+
+class GetReviewItemResponse(Message):
+    """The response of the method with this name."""
+
+    item: ReviewItem | None = None
+    # The latest shared answer whose sources the caller may read, or else such an answer to the same
+    # question in the answer log. Unset if there is neither.
+    answer: ReviewedAnswer | None = None
+    # As in ListReviewItemsResponse.
+    restricted: bool = False
+
+
+class UpdateReviewItemRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    id: str = ""
+    # OPEN, RESOLVED or DISMISSED. An item that is HELPFUL or LOGGED keeps its state.
+    state: ReviewState = ReviewState.UNSPECIFIED
+    # A test question to keep. It replaces one with the same query, if the caller may list the test questions.
+    test_question: TestQuestion | None = None
+
+
+class UpdateReviewItemResponse(Message):
+    """The response of the method with this name."""
+
+
+class ReviewSettings(Message):
+    """What the editors of a tenant's knowledge bases can review."""
+
+    # Default: OFF.
+    answer_log: AnswerLog = AnswerLog.UNSPECIFIED
+    # How many days a logged answer is kept, and one that was shared by its answer_token. Default: 30.
+    retention_days: int = 0
+    # Editors who may not see all documents get the items whose recorded sources they may read.
+    restricted_editors: bool = False
+
+
+class GetReviewSettingsRequest(Message):
+    """The request of the method with this name."""
+
+
+class GetReviewSettingsResponse(Message):
+    """The response of the method with this name."""
+
+    settings: ReviewSettings | None = None
+
+
+class UpdateReviewSettingsRequest(Message):
+    """The request of the method with this name."""
+
+    settings: ReviewSettings | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class UpdateReviewSettingsResponse(Message):
+    """The response of the method with this name."""
+
+    settings: ReviewSettings | None = None

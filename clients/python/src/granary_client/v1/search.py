@@ -59,6 +59,12 @@ class GiveFeedbackRequest(Message):
     # Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
     # sources of the answer. Set it only with the user's consent.
     share_answer: SharedTurn | None = None
+    # The answer_token of AskResponse. It records the sources of the answer, which decide who may review the
+    # feedback.
+    answer_token: str = ""
+    # Also shares the answer in answer_token. Set it only with the user's consent. To share it later, repeat the
+    # call with the same request_id.
+    share_answer_token: bool = False
 
 
 class SharedTurn(Message):

@@ -117,6 +117,8 @@ type Header struct {
 	Unproven bool `protobuf:"varint,12,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	// A write that widens access fails instead of warning, so that the client can ask its user.
 	RefuseWidening bool `protobuf:"varint,13,opt,name=refuse_widening,json=refuseWidening,proto3" json:"refuse_widening,omitempty"`
+	// A search is counted without its query, because RecordQuestion follows.
+	ForAnswer bool `protobuf:"varint,1710,opt,name=for_answer,json=forAnswer,proto3" json:"for_answer,omitempty"`
 	// Set if the credential is a scoped token. Sent only once format 3 is in force, because
 	// earlier releases would ignore it.
 	ScopedCaller *ScopedCaller `protobuf:"bytes,40,opt,name=scoped_caller,json=scopedCaller,proto3" json:"scoped_caller,omitempty"`
@@ -246,6 +248,13 @@ func (x *Header) GetUnproven() bool {
 func (x *Header) GetRefuseWidening() bool {
 	if x != nil {
 		return x.RefuseWidening
+	}
+	return false
+}
+
+func (x *Header) GetForAnswer() bool {
+	if x != nil {
+		return x.ForAnswer
 	}
 	return false
 }
@@ -2852,6 +2861,7 @@ func (x *GiveFeedback) GetArchived() bool {
 }
 
 // Counts a question as unanswered: its search had good hits, but the LLM found no answer in them.
+// Only nodes up to release 0.7.0 send it.
 type RecordDeclined struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Question      string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
@@ -3132,6 +3142,10 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_DeleteUnanswered
 	//	*KnowledgeBaseCall_ListFrequent
 	//	*KnowledgeBaseCall_RecordDeclined
+	//	*KnowledgeBaseCall_RecordQuestion
+	//	*KnowledgeBaseCall_ReadInbox
+	//	*KnowledgeBaseCall_ReviewFeedback
+	//	*KnowledgeBaseCall_ReviewUnanswered
 	//	*KnowledgeBaseCall_GetAssistant
 	//	*KnowledgeBaseCall_ListTestQuestions
 	//	*KnowledgeBaseCall_SuggestTestQuestions
@@ -3966,6 +3980,42 @@ func (x *KnowledgeBaseCall) GetRecordDeclined() *RecordDeclined {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetRecordQuestion() *RecordQuestion {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_RecordQuestion); ok {
+			return x.RecordQuestion
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReadInbox() *ReadInbox {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReadInbox); ok {
+			return x.ReadInbox
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReviewFeedback() *ReviewFeedback {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReviewFeedback); ok {
+			return x.ReviewFeedback
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetReviewUnanswered() *ReviewUnanswered {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ReviewUnanswered); ok {
+			return x.ReviewUnanswered
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetGetAssistant() *v1.GetAssistantRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_GetAssistant); ok {
@@ -4549,6 +4599,22 @@ type KnowledgeBaseCall_RecordDeclined struct {
 	RecordDeclined *RecordDeclined `protobuf:"bytes,1170,opt,name=record_declined,json=recordDeclined,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_RecordQuestion struct {
+	RecordQuestion *RecordQuestion `protobuf:"bytes,1710,opt,name=record_question,json=recordQuestion,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ReadInbox struct {
+	ReadInbox *ReadInbox `protobuf:"bytes,1711,opt,name=read_inbox,json=readInbox,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ReviewFeedback struct {
+	ReviewFeedback *ReviewFeedback `protobuf:"bytes,1712,opt,name=review_feedback,json=reviewFeedback,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ReviewUnanswered struct {
+	ReviewUnanswered *ReviewUnanswered `protobuf:"bytes,1713,opt,name=review_unanswered,json=reviewUnanswered,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_GetAssistant struct {
 	GetAssistant *v1.GetAssistantRequest `protobuf:"bytes,551,opt,name=get_assistant,json=getAssistant,proto3,oneof"`
 }
@@ -4822,6 +4888,14 @@ func (*KnowledgeBaseCall_DeleteUnanswered) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_ListFrequent) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_RecordDeclined) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_RecordQuestion) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReadInbox) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReviewFeedback) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ReviewUnanswered) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_GetAssistant) isKnowledgeBaseCall_Operation() {}
 
@@ -5455,6 +5529,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Unanswered
 	//	*KnowledgeBaseReply_Frequent
 	//	*KnowledgeBaseReply_Assistant
+	//	*KnowledgeBaseReply_Inbox
 	//	*KnowledgeBaseReply_TestQuestions
 	//	*KnowledgeBaseReply_TestRun
 	//	*KnowledgeBaseReply_TestRuns
@@ -5994,6 +6069,15 @@ func (x *KnowledgeBaseReply) GetAssistant() *Assistant {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetInbox() *Inbox {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Inbox); ok {
+			return x.Inbox
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetTestQuestions() *v1.ListTestQuestionsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_TestQuestions); ok {
@@ -6418,6 +6502,10 @@ type KnowledgeBaseReply_Assistant struct {
 	Assistant *Assistant `protobuf:"bytes,551,opt,name=assistant,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Inbox struct {
+	Inbox *Inbox `protobuf:"bytes,1710,opt,name=inbox,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_TestQuestions struct {
 	TestQuestions *v1.ListTestQuestionsResponse `protobuf:"bytes,122,opt,name=test_questions,json=testQuestions,proto3,oneof"`
 }
@@ -6605,6 +6693,8 @@ func (*KnowledgeBaseReply_Unanswered) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Frequent) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Assistant) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Inbox) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_TestQuestions) isKnowledgeBaseReply_Result() {}
 
@@ -9403,6 +9493,8 @@ type TenantCall struct {
 	//	*TenantCall_DeleteScimResource
 	//	*TenantCall_GetConversationSettings
 	//	*TenantCall_UpdateConversationSettings
+	//	*TenantCall_GetReviewSettings
+	//	*TenantCall_UpdateReviewSettings
 	//	*TenantCall_HoldDraft
 	//	*TenantCall_AdmitKnowledgeBase
 	//	*TenantCall_AddFile
@@ -10258,6 +10350,24 @@ func (x *TenantCall) GetUpdateConversationSettings() *v1.ConversationSettings {
 	return nil
 }
 
+func (x *TenantCall) GetGetReviewSettings() *v1.GetReviewSettingsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_GetReviewSettings); ok {
+			return x.GetReviewSettings
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetUpdateReviewSettings() *v1.ReviewSettings {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_UpdateReviewSettings); ok {
+			return x.UpdateReviewSettings
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetHoldDraft() *HoldDraft {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_HoldDraft); ok {
@@ -10745,6 +10855,14 @@ type TenantCall_UpdateConversationSettings struct {
 	UpdateConversationSettings *v1.ConversationSettings `protobuf:"bytes,221,opt,name=update_conversation_settings,json=updateConversationSettings,proto3,oneof"`
 }
 
+type TenantCall_GetReviewSettings struct {
+	GetReviewSettings *v1.GetReviewSettingsRequest `protobuf:"bytes,1710,opt,name=get_review_settings,json=getReviewSettings,proto3,oneof"`
+}
+
+type TenantCall_UpdateReviewSettings struct {
+	UpdateReviewSettings *v1.ReviewSettings `protobuf:"bytes,1711,opt,name=update_review_settings,json=updateReviewSettings,proto3,oneof"`
+}
+
 type TenantCall_HoldDraft struct {
 	HoldDraft *HoldDraft `protobuf:"bytes,71,opt,name=hold_draft,json=holdDraft,proto3,oneof"`
 }
@@ -10976,6 +11094,10 @@ func (*TenantCall_DeleteScimResource) isTenantCall_Operation() {}
 func (*TenantCall_GetConversationSettings) isTenantCall_Operation() {}
 
 func (*TenantCall_UpdateConversationSettings) isTenantCall_Operation() {}
+
+func (*TenantCall_GetReviewSettings) isTenantCall_Operation() {}
+
+func (*TenantCall_UpdateReviewSettings) isTenantCall_Operation() {}
 
 func (*TenantCall_HoldDraft) isTenantCall_Operation() {}
 
@@ -12158,6 +12280,7 @@ type TenantReply struct {
 	//	*TenantReply_PlaceLease
 	//	*TenantReply_Recount
 	//	*TenantReply_ConversationSettings
+	//	*TenantReply_ReviewSettings
 	//	*TenantReply_HeldDrafts
 	//	*TenantReply_File
 	//	*TenantReply_Webhook
@@ -12560,6 +12683,15 @@ func (x *TenantReply) GetConversationSettings() *v1.ConversationSettings {
 	return nil
 }
 
+func (x *TenantReply) GetReviewSettings() *v1.ReviewSettings {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_ReviewSettings); ok {
+			return x.ReviewSettings
+		}
+	}
+	return nil
+}
+
 func (x *TenantReply) GetHeldDrafts() *HeldDrafts {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_HeldDrafts); ok {
@@ -12794,6 +12926,10 @@ type TenantReply_ConversationSettings struct {
 	ConversationSettings *v1.ConversationSettings `protobuf:"bytes,220,opt,name=conversation_settings,json=conversationSettings,proto3,oneof"`
 }
 
+type TenantReply_ReviewSettings struct {
+	ReviewSettings *v1.ReviewSettings `protobuf:"bytes,1710,opt,name=review_settings,json=reviewSettings,proto3,oneof"`
+}
+
 type TenantReply_HeldDrafts struct {
 	HeldDrafts *HeldDrafts `protobuf:"bytes,71,opt,name=held_drafts,json=heldDrafts,proto3,oneof"`
 }
@@ -12899,6 +13035,8 @@ func (*TenantReply_PlaceLease) isTenantReply_Result() {}
 func (*TenantReply_Recount) isTenantReply_Result() {}
 
 func (*TenantReply_ConversationSettings) isTenantReply_Result() {}
+
+func (*TenantReply_ReviewSettings) isTenantReply_Result() {}
 
 func (*TenantReply_HeldDrafts) isTenantReply_Result() {}
 
@@ -13787,7 +13925,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x1dgranary/node/v1/replica.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xe2\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x1dgranary/node/v1/replica.proto\x1a\x1cgranary/node/v1/review.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x82\x05\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -13803,7 +13941,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	" \x01(\tR\x06remote\x12\x1a\n" +
 	"\binternal\x18\v \x01(\bR\binternal\x12\x1a\n" +
 	"\bunproven\x18\f \x01(\bR\bunproven\x12'\n" +
-	"\x0frefuse_widening\x18\r \x01(\bR\x0erefuseWidening\x12B\n" +
+	"\x0frefuse_widening\x18\r \x01(\bR\x0erefuseWidening\x12\x1e\n" +
+	"\n" +
+	"for_answer\x18\xae\r \x01(\bR\tforAnswer\x12B\n" +
 	"\rscoped_caller\x18( \x01(\v2\x1d.granary.node.v1.ScopedCallerR\fscopedCaller\x12/\n" +
 	"\x06reader\x182 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x120\n" +
 	"\aas_user\x184 \x01(\v2\x17.granary.node.v1.ReaderR\x06asUser\"&\n" +
@@ -14027,7 +14167,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xbe@\n" +
+	"\x04Done\"\xe9B\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -14129,7 +14269,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0flist_unanswered\x18y \x01(\v2*.granary.v1.ListUnansweredQuestionsRequestH\x00R\x0elistUnanswered\x12[\n" +
 	"\x11delete_unanswered\x18z \x01(\v2,.granary.v1.DeleteUnansweredQuestionsRequestH\x00R\x10deleteUnanswered\x12N\n" +
 	"\rlist_frequent\x18\xa6\x04 \x01(\v2&.granary.v1.ListFrequentQueriesRequestH\x00R\flistFrequent\x12K\n" +
-	"\x0frecord_declined\x18\x92\t \x01(\v2\x1f.granary.node.v1.RecordDeclinedH\x00R\x0erecordDeclined\x12G\n" +
+	"\x0frecord_declined\x18\x92\t \x01(\v2\x1f.granary.node.v1.RecordDeclinedH\x00R\x0erecordDeclined\x12K\n" +
+	"\x0frecord_question\x18\xae\r \x01(\v2\x1f.granary.node.v1.RecordQuestionH\x00R\x0erecordQuestion\x12<\n" +
+	"\n" +
+	"read_inbox\x18\xaf\r \x01(\v2\x1a.granary.node.v1.ReadInboxH\x00R\treadInbox\x12K\n" +
+	"\x0freview_feedback\x18\xb0\r \x01(\v2\x1f.granary.node.v1.ReviewFeedbackH\x00R\x0ereviewFeedback\x12Q\n" +
+	"\x11review_unanswered\x18\xb1\r \x01(\v2!.granary.node.v1.ReviewUnansweredH\x00R\x10reviewUnanswered\x12G\n" +
 	"\rget_assistant\x18\xa7\x04 \x01(\v2\x1f.granary.v1.GetAssistantRequestH\x00R\fgetAssistant\x12V\n" +
 	"\x13list_test_questions\x18{ \x01(\v2$.granary.v1.ListTestQuestionsRequestH\x00R\x11listTestQuestions\x12_\n" +
 	"\x16suggest_test_questions\x18| \x01(\v2'.granary.v1.SuggestTestQuestionsRequestH\x00R\x14suggestTestQuestions\x12Q\n" +
@@ -14200,7 +14345,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
 	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\x12.\n" +
-	"\x12outdated_documents\x18\xaa\x01 \x01(\x03R\x11outdatedDocuments\"\xc7'\n" +
+	"\x12outdated_documents\x18\xaa\x01 \x01(\x03R\x11outdatedDocuments\"\xf8'\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -14261,7 +14406,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"unanswered\x18y \x01(\v2+.granary.v1.ListUnansweredQuestionsResponseH\x00R\n" +
 	"unanswered\x12F\n" +
 	"\bfrequent\x18\xa6\x04 \x01(\v2'.granary.v1.ListFrequentQueriesResponseH\x00R\bfrequent\x12;\n" +
-	"\tassistant\x18\xa7\x04 \x01(\v2\x1a.granary.node.v1.AssistantH\x00R\tassistant\x12N\n" +
+	"\tassistant\x18\xa7\x04 \x01(\v2\x1a.granary.node.v1.AssistantH\x00R\tassistant\x12/\n" +
+	"\x05inbox\x18\xae\r \x01(\v2\x16.granary.node.v1.InboxH\x00R\x05inbox\x12N\n" +
 	"\x0etest_questions\x18z \x01(\v2%.granary.v1.ListTestQuestionsResponseH\x00R\rtestQuestions\x120\n" +
 	"\btest_run\x18{ \x01(\v2\x13.granary.v1.TestRunH\x00R\atestRun\x12?\n" +
 	"\ttest_runs\x18| \x01(\v2 .granary.v1.ListTestRunsResponseH\x00R\btestRuns\x12>\n" +
@@ -14516,7 +14662,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xe8;\n" +
+	"retryAfter\"\x96=\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -14631,7 +14777,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	" \x01(\v2\".granary.v1.PutScimResourceRequestH\x00R\x0fputScimResource\x12Z\n" +
 	"\x14delete_scim_resource\x18\x80\v \x01(\v2%.granary.v1.DeleteScimResourceRequestH\x00R\x12deleteScimResource\x12i\n" +
 	"\x19get_conversation_settings\x18\xdc\x01 \x01(\v2*.granary.v1.GetConversationSettingsRequestH\x00R\x17getConversationSettings\x12e\n" +
-	"\x1cupdate_conversation_settings\x18\xdd\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x1aupdateConversationSettings\x12;\n" +
+	"\x1cupdate_conversation_settings\x18\xdd\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x1aupdateConversationSettings\x12W\n" +
+	"\x13get_review_settings\x18\xae\r \x01(\v2$.granary.v1.GetReviewSettingsRequestH\x00R\x11getReviewSettings\x12S\n" +
+	"\x16update_review_settings\x18\xaf\r \x01(\v2\x1a.granary.v1.ReviewSettingsH\x00R\x14updateReviewSettings\x12;\n" +
 	"\n" +
 	"hold_draft\x18G \x01(\v2\x1a.granary.node.v1.HoldDraftH\x00R\tholdDraft\x12X\n" +
 	"\x14admit_knowledge_base\x18\xb4\x06 \x01(\v2#.granary.node.v1.AdmitKnowledgeBaseH\x00R\x12admitKnowledgeBase\x125\n" +
@@ -14727,7 +14875,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x80\x17\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xc8\x17\n" +
 	"\vTenantReply\x12 \n" +
 	"\vleft_groups\x18\xaf\x06 \x03(\tR\n" +
 	"leftGroups\x12.\n" +
@@ -14778,7 +14926,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vplace_lease\x18$ \x01(\v2\x1b.granary.node.v1.PlaceLeaseH\x00R\n" +
 	"placeLease\x12<\n" +
 	"\arecount\x18% \x01(\v2 .granary.v1.RecountUsageResponseH\x00R\arecount\x12X\n" +
-	"\x15conversation_settings\x18\xdc\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x14conversationSettings\x12>\n" +
+	"\x15conversation_settings\x18\xdc\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x14conversationSettings\x12F\n" +
+	"\x0freview_settings\x18\xae\r \x01(\v2\x1a.granary.v1.ReviewSettingsH\x00R\x0ereviewSettings\x12>\n" +
 	"\vheld_drafts\x18G \x01(\v2\x1b.granary.node.v1.HeldDraftsH\x00R\n" +
 	"heldDrafts\x12\x14\n" +
 	"\x04file\x18P \x01(\fH\x00R\x04file\x12:\n" +
@@ -15112,187 +15261,194 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.ListUnansweredQuestionsRequest)(nil),   // 206: granary.v1.ListUnansweredQuestionsRequest
 	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 207: granary.v1.DeleteUnansweredQuestionsRequest
 	(*v1.ListFrequentQueriesRequest)(nil),       // 208: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 209: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 210: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 211: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 212: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 213: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 214: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 215: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 216: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 217: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 218: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 219: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 220: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 221: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 222: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 223: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 224: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 225: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 226: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 227: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 228: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 229: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 230: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 231: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 232: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 233: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 234: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 235: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 236: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 237: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 238: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 239: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 240: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 241: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 242: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 243: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 244: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 245: granary.v1.ExplainAccessResponse
-	(*v1.ListFoldersResponse)(nil),              // 246: granary.v1.ListFoldersResponse
-	(*v1.Folder)(nil),                           // 247: granary.v1.Folder
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 248: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 249: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 250: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 251: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 252: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 253: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 254: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 255: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 256: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 257: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 258: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 259: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 260: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 261: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 262: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 263: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 264: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 265: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 266: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 267: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 268: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 269: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 270: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 271: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 272: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 273: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 274: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 275: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 276: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 277: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 278: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 279: granary.node.v1.ReadIndexResult
-	(*v1.Config)(nil),                           // 280: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 281: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 282: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 283: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 284: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 285: granary.v1.Webhook
-	(*Identity)(nil),                            // 286: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 287: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 288: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 289: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 290: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 291: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 292: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 293: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 294: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 295: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 296: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 297: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 298: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 299: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 300: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 301: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 302: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 303: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 304: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 305: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 306: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 307: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 308: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 309: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 310: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 311: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 312: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 313: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 314: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 315: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 316: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 317: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 318: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 319: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 320: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 321: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 322: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 323: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 324: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 325: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 326: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 327: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 328: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 329: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 330: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 331: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 332: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 333: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 334: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 335: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 336: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 337: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 338: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 339: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 340: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 341: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 342: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 343: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 344: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 345: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 346: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 347: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 348: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 349: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 350: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 351: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 352: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 353: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 354: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 355: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 356: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 357: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 358: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 359: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 360: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 361: granary.v1.File
-	(*v1.Tenant)(nil),                           // 362: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 363: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 364: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 365: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 366: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 367: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 368: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 369: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 370: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 371: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 372: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 373: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 374: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 375: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 376: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 377: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 378: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 379: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 380: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 381: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 382: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 383: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 384: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 385: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 386: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 387: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 388: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 389: granary.v1.Llm
+	(*RecordQuestion)(nil),                      // 209: granary.node.v1.RecordQuestion
+	(*ReadInbox)(nil),                           // 210: granary.node.v1.ReadInbox
+	(*ReviewFeedback)(nil),                      // 211: granary.node.v1.ReviewFeedback
+	(*ReviewUnanswered)(nil),                    // 212: granary.node.v1.ReviewUnanswered
+	(*v1.GetAssistantRequest)(nil),              // 213: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 214: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 215: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 216: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 217: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 218: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 219: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 220: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 221: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 222: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 223: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 224: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 225: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 226: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 227: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 228: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 229: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 230: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 231: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 232: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 233: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 234: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 235: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 236: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 237: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 238: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 239: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 240: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 241: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 242: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 243: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 244: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 245: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 246: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 247: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 248: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 249: granary.v1.ExplainAccessResponse
+	(*v1.ListFoldersResponse)(nil),              // 250: granary.v1.ListFoldersResponse
+	(*v1.Folder)(nil),                           // 251: granary.v1.Folder
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 252: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 253: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 254: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 255: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 256: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 257: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 258: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 259: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 260: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 261: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 262: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 263: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 264: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 265: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 266: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 267: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 268: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 269: granary.v1.ListFrequentQueriesResponse
+	(*Inbox)(nil),                               // 270: granary.node.v1.Inbox
+	(*v1.ListTestQuestionsResponse)(nil),        // 271: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 272: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 273: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 274: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 275: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 276: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 277: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 278: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 279: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 280: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 281: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 282: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 283: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 284: granary.node.v1.ReadIndexResult
+	(*v1.Config)(nil),                           // 285: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 286: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 287: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 288: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 289: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 290: granary.v1.Webhook
+	(*Identity)(nil),                            // 291: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 292: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 293: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 294: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 295: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 296: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 297: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 298: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 299: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 300: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 301: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 302: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 303: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 304: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 305: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 306: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 307: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 308: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 309: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 310: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 311: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 312: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 313: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 314: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 315: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 316: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 317: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 318: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 319: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 320: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 321: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 322: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 323: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 324: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 325: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 326: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 327: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 328: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 329: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 330: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 331: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 332: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 333: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 334: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 335: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 336: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 337: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 338: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 339: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 340: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 341: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 342: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 343: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 344: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 345: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 346: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 347: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 348: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 349: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 350: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 351: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 352: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 353: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 354: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 355: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 356: granary.v1.ConversationSettings
+	(*v1.GetReviewSettingsRequest)(nil),         // 357: granary.v1.GetReviewSettingsRequest
+	(*v1.ReviewSettings)(nil),                   // 358: granary.v1.ReviewSettings
+	(*v1.DeleteFileRequest)(nil),                // 359: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 360: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 361: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 362: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 363: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 364: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 365: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 366: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 367: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 368: granary.v1.File
+	(*v1.Tenant)(nil),                           // 369: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 370: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 371: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 372: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 373: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 374: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 375: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 376: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 377: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 378: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 379: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 380: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 381: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 382: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 383: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 384: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 385: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 386: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 387: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 388: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 389: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 390: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 391: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 392: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 393: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 394: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 395: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 396: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	134, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -15423,336 +15579,344 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	207, // 125: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
 	208, // 126: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
 	40,  // 127: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	209, // 128: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	210, // 129: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	211, // 130: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	41,  // 131: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	212, // 132: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	42,  // 133: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	213, // 134: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	214, // 135: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	48,  // 136: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	50,  // 137: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	112, // 138: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	215, // 139: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	216, // 140: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	217, // 141: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	29,  // 142: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	218, // 143: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	219, // 144: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	220, // 145: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	221, // 146: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	222, // 147: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	19,  // 148: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	20,  // 149: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	22,  // 150: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	223, // 151: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	224, // 152: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	25,  // 153: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	225, // 154: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	226, // 155: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	227, // 156: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	228, // 157: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 158: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	119, // 159: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	120, // 160: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	229, // 161: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
-	15,  // 162: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	143, // 163: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	28,  // 164: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	140, // 165: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	230, // 166: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	231, // 167: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	232, // 168: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	47,  // 169: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	233, // 170: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	234, // 171: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	235, // 172: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	236, // 173: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	237, // 174: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	238, // 175: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	239, // 176: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	240, // 177: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	241, // 178: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	242, // 179: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	243, // 180: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	244, // 181: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	245, // 182: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	14,  // 183: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	246, // 184: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
-	247, // 185: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
-	11,  // 186: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
-	31,  // 187: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	43,  // 188: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	248, // 189: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	249, // 190: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	250, // 191: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	251, // 192: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	252, // 193: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	253, // 194: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	254, // 195: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	255, // 196: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	256, // 197: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	257, // 198: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	258, // 199: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	259, // 200: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	260, // 201: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	261, // 202: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	146, // 203: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	262, // 204: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	263, // 205: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	264, // 206: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	265, // 207: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	82,  // 208: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	266, // 209: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	149, // 210: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	267, // 211: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	35,  // 212: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	105, // 213: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	101, // 214: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	49,  // 215: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	51,  // 216: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	268, // 217: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	269, // 218: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	270, // 219: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	271, // 220: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	272, // 221: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	273, // 222: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	274, // 223: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 224: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	23,  // 225: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	275, // 226: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	276, // 227: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	277, // 228: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	278, // 229: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	279, // 230: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	178, // 231: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	280, // 232: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	281, // 233: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	282, // 234: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	55,  // 235: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	126, // 236: granary.node.v1.TenantSettings.handovers:type_name -> granary.node.v1.TenantSettings.HandoversEntry
-	54,  // 237: granary.node.v1.TenantSettings.periods:type_name -> granary.node.v1.AddressPeriod
-	136, // 238: granary.node.v1.AddressPeriod.since:type_name -> google.protobuf.Timestamp
-	136, // 239: granary.node.v1.AddressPeriod.until:type_name -> google.protobuf.Timestamp
-	283, // 240: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	284, // 241: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	285, // 242: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	286, // 243: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	282, // 244: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 245: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	136, // 246: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	78,  // 247: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 248: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	287, // 249: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	288, // 250: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	136, // 251: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	289, // 252: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	62,  // 253: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
-	286, // 254: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
-	134, // 255: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	290, // 256: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	63,  // 257: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	63,  // 258: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	291, // 259: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	136, // 260: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	136, // 261: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	134, // 262: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	70,  // 263: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	71,  // 264: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	292, // 265: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	136, // 266: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	293, // 267: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	294, // 268: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	295, // 269: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	296, // 270: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	297, // 271: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	84,  // 272: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	136, // 273: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	136, // 274: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	134, // 275: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	134, // 276: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 277: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	298, // 278: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	299, // 279: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	85,  // 280: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	86,  // 281: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	87,  // 282: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	12,  // 283: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	300, // 284: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	33,  // 285: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	60,  // 286: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	83,  // 287: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	80,  // 288: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	301, // 289: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	302, // 290: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	303, // 291: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	81,  // 292: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	304, // 293: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	305, // 294: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 295: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	306, // 296: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	307, // 297: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	308, // 298: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 299: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	309, // 300: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	310, // 301: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	64,  // 302: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	311, // 303: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	312, // 304: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	313, // 305: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	65,  // 306: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	314, // 307: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	67,  // 308: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	69,  // 309: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	75,  // 310: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	76,  // 311: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	77,  // 312: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	72,  // 313: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	315, // 314: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	316, // 315: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	317, // 316: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	73,  // 317: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	74,  // 318: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	318, // 319: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	319, // 320: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	320, // 321: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	321, // 322: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	322, // 323: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	323, // 324: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	324, // 325: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	325, // 326: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	326, // 327: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	327, // 328: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	294, // 329: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	328, // 330: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	329, // 331: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	330, // 332: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	331, // 333: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	332, // 334: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	333, // 335: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	79,  // 336: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	334, // 337: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	88,  // 338: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	335, // 339: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	93,  // 340: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	107, // 341: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	336, // 342: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	98,  // 343: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	92,  // 344: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	106, // 345: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	104, // 346: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	113, // 347: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	112, // 348: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	337, // 349: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	338, // 350: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	339, // 351: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	110, // 352: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	340, // 353: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	341, // 354: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	342, // 355: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	286, // 356: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	343, // 357: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	344, // 358: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	345, // 359: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	346, // 360: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	347, // 361: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	348, // 362: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	349, // 363: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	350, // 364: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	351, // 365: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	96,  // 366: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	95,  // 367: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	91,  // 368: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	352, // 369: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	57,  // 370: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	353, // 371: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	354, // 372: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	355, // 373: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	356, // 374: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	58,  // 375: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	357, // 376: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	358, // 377: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	359, // 378: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	56,  // 379: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	360, // 380: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	17,  // 381: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	361, // 382: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	280, // 383: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	326, // 384: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	305, // 385: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	15,  // 386: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	136, // 387: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	146, // 388: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	102, // 389: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	102, // 390: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	136, // 391: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	134, // 392: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	15,  // 393: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	362, // 394: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	53,  // 395: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	363, // 396: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	43,  // 397: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	61,  // 398: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	364, // 399: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	365, // 400: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	366, // 401: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	367, // 402: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	368, // 403: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	369, // 404: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 405: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	370, // 406: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	66,  // 407: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	371, // 408: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	68,  // 409: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	317, // 410: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	372, // 411: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	326, // 412: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	373, // 413: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	374, // 414: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	375, // 415: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	376, // 416: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	89,  // 417: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	377, // 418: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	378, // 419: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	111, // 420: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	288, // 421: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	379, // 422: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	380, // 423: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	381, // 424: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	382, // 425: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	383, // 426: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	94,  // 427: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	108, // 428: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	384, // 429: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	351, // 430: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	97,  // 431: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	59,  // 432: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	385, // 433: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	386, // 434: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	387, // 435: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	388, // 436: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	389, // 437: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 438: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	117, // 439: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	116, // 440: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	127, // 441: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	128, // 442: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	129, // 443: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	117, // 444: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	130, // 445: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	114, // 446: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	131, // 447: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	132, // 448: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	136, // 449: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	133, // 450: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	140, // 451: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	118, // 452: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	453, // [453:453] is the sub-list for method output_type
-	453, // [453:453] is the sub-list for method input_type
-	453, // [453:453] is the sub-list for extension type_name
-	453, // [453:453] is the sub-list for extension extendee
-	0,   // [0:453] is the sub-list for field type_name
+	209, // 128: granary.node.v1.KnowledgeBaseCall.record_question:type_name -> granary.node.v1.RecordQuestion
+	210, // 129: granary.node.v1.KnowledgeBaseCall.read_inbox:type_name -> granary.node.v1.ReadInbox
+	211, // 130: granary.node.v1.KnowledgeBaseCall.review_feedback:type_name -> granary.node.v1.ReviewFeedback
+	212, // 131: granary.node.v1.KnowledgeBaseCall.review_unanswered:type_name -> granary.node.v1.ReviewUnanswered
+	213, // 132: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	214, // 133: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	215, // 134: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	41,  // 135: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	216, // 136: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	42,  // 137: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	217, // 138: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	218, // 139: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	48,  // 140: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	50,  // 141: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	112, // 142: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	219, // 143: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	220, // 144: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	221, // 145: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	29,  // 146: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	222, // 147: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	223, // 148: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	224, // 149: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	225, // 150: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	226, // 151: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	19,  // 152: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	20,  // 153: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	22,  // 154: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	227, // 155: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	228, // 156: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	25,  // 157: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	229, // 158: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	230, // 159: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	231, // 160: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	232, // 161: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 162: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	119, // 163: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	120, // 164: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	233, // 165: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	15,  // 166: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	143, // 167: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	28,  // 168: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	140, // 169: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	234, // 170: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	235, // 171: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	236, // 172: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	47,  // 173: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	237, // 174: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	238, // 175: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	239, // 176: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	240, // 177: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	241, // 178: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	242, // 179: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	243, // 180: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	244, // 181: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	245, // 182: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	246, // 183: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	247, // 184: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	248, // 185: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	249, // 186: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	14,  // 187: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	250, // 188: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
+	251, // 189: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
+	11,  // 190: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
+	31,  // 191: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	43,  // 192: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	252, // 193: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	253, // 194: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	254, // 195: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	255, // 196: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	256, // 197: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	257, // 198: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	258, // 199: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	259, // 200: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	260, // 201: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	261, // 202: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	262, // 203: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	263, // 204: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	264, // 205: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	265, // 206: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	146, // 207: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	266, // 208: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	267, // 209: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	268, // 210: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	269, // 211: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	82,  // 212: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	270, // 213: granary.node.v1.KnowledgeBaseReply.inbox:type_name -> granary.node.v1.Inbox
+	271, // 214: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	149, // 215: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	272, // 216: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	35,  // 217: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	105, // 218: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	101, // 219: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	49,  // 220: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	51,  // 221: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	273, // 222: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	274, // 223: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	275, // 224: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	276, // 225: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	277, // 226: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	278, // 227: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	279, // 228: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 229: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	23,  // 230: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	280, // 231: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	281, // 232: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	282, // 233: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	283, // 234: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	284, // 235: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	178, // 236: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	285, // 237: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	286, // 238: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	287, // 239: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	55,  // 240: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	126, // 241: granary.node.v1.TenantSettings.handovers:type_name -> granary.node.v1.TenantSettings.HandoversEntry
+	54,  // 242: granary.node.v1.TenantSettings.periods:type_name -> granary.node.v1.AddressPeriod
+	136, // 243: granary.node.v1.AddressPeriod.since:type_name -> google.protobuf.Timestamp
+	136, // 244: granary.node.v1.AddressPeriod.until:type_name -> google.protobuf.Timestamp
+	288, // 245: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	289, // 246: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	290, // 247: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	291, // 248: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	287, // 249: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 250: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	136, // 251: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	78,  // 252: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 253: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	292, // 254: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	293, // 255: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	136, // 256: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	294, // 257: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	62,  // 258: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
+	291, // 259: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
+	134, // 260: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	295, // 261: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	63,  // 262: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	63,  // 263: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	296, // 264: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	136, // 265: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	136, // 266: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	134, // 267: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	70,  // 268: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	71,  // 269: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	297, // 270: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	136, // 271: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	298, // 272: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	299, // 273: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	300, // 274: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	301, // 275: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	302, // 276: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	84,  // 277: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	136, // 278: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	136, // 279: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	134, // 280: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	134, // 281: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 282: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	303, // 283: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	304, // 284: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	85,  // 285: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	86,  // 286: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	87,  // 287: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	12,  // 288: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	305, // 289: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	33,  // 290: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	60,  // 291: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	83,  // 292: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	80,  // 293: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	306, // 294: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	307, // 295: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	308, // 296: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	81,  // 297: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	309, // 298: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	310, // 299: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 300: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	311, // 301: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	312, // 302: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	313, // 303: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 304: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	314, // 305: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	315, // 306: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	64,  // 307: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	316, // 308: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	317, // 309: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	318, // 310: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	65,  // 311: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	319, // 312: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	67,  // 313: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	69,  // 314: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	75,  // 315: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	76,  // 316: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	77,  // 317: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	72,  // 318: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	320, // 319: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	321, // 320: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	322, // 321: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	73,  // 322: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	74,  // 323: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	323, // 324: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	324, // 325: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	325, // 326: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	326, // 327: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	327, // 328: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	328, // 329: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	329, // 330: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	330, // 331: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	331, // 332: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	332, // 333: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	299, // 334: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	333, // 335: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	334, // 336: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	335, // 337: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	336, // 338: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	337, // 339: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	338, // 340: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	79,  // 341: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	339, // 342: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	88,  // 343: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	340, // 344: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	93,  // 345: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	107, // 346: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	341, // 347: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	98,  // 348: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	92,  // 349: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	106, // 350: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	104, // 351: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	113, // 352: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	112, // 353: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	342, // 354: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	343, // 355: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	344, // 356: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	110, // 357: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	345, // 358: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	346, // 359: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	347, // 360: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	291, // 361: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	348, // 362: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	349, // 363: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	350, // 364: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	351, // 365: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	352, // 366: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	353, // 367: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	354, // 368: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	355, // 369: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	356, // 370: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	357, // 371: granary.node.v1.TenantCall.get_review_settings:type_name -> granary.v1.GetReviewSettingsRequest
+	358, // 372: granary.node.v1.TenantCall.update_review_settings:type_name -> granary.v1.ReviewSettings
+	96,  // 373: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	95,  // 374: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	91,  // 375: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	359, // 376: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	57,  // 377: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	360, // 378: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	361, // 379: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	362, // 380: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	363, // 381: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	58,  // 382: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	364, // 383: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	365, // 384: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	366, // 385: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	56,  // 386: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	367, // 387: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	17,  // 388: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	368, // 389: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	285, // 390: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	331, // 391: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	310, // 392: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	15,  // 393: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	136, // 394: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	146, // 395: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	102, // 396: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	102, // 397: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	136, // 398: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	134, // 399: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	15,  // 400: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	369, // 401: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	53,  // 402: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	370, // 403: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	43,  // 404: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	61,  // 405: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	371, // 406: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	372, // 407: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	373, // 408: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	374, // 409: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	375, // 410: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	376, // 411: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 412: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	377, // 413: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	66,  // 414: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	378, // 415: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	68,  // 416: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	322, // 417: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	379, // 418: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	331, // 419: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	380, // 420: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	381, // 421: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	382, // 422: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	383, // 423: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	89,  // 424: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	384, // 425: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	385, // 426: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	111, // 427: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	293, // 428: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	386, // 429: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	387, // 430: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	388, // 431: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	389, // 432: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	390, // 433: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	94,  // 434: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	108, // 435: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	391, // 436: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	356, // 437: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	358, // 438: granary.node.v1.TenantReply.review_settings:type_name -> granary.v1.ReviewSettings
+	97,  // 439: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	59,  // 440: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	392, // 441: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	393, // 442: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	394, // 443: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	395, // 444: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	396, // 445: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 446: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	117, // 447: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	116, // 448: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	127, // 449: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	128, // 450: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	129, // 451: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	117, // 452: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	130, // 453: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	114, // 454: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	131, // 455: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	132, // 456: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	136, // 457: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	133, // 458: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	140, // 459: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	118, // 460: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	461, // [461:461] is the sub-list for method output_type
+	461, // [461:461] is the sub-list for method input_type
+	461, // [461:461] is the sub-list for extension type_name
+	461, // [461:461] is the sub-list for extension extendee
+	0,   // [0:461] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -15763,6 +15927,7 @@ func file_granary_node_v1_node_proto_init() {
 	file_granary_node_v1_apps_proto_init()
 	file_granary_node_v1_identities_proto_init()
 	file_granary_node_v1_replica_proto_init()
+	file_granary_node_v1_review_proto_init()
 	file_granary_node_v1_node_proto_msgTypes[16].OneofWrappers = []any{}
 	file_granary_node_v1_node_proto_msgTypes[43].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
@@ -15846,6 +16011,10 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_DeleteUnanswered)(nil),
 		(*KnowledgeBaseCall_ListFrequent)(nil),
 		(*KnowledgeBaseCall_RecordDeclined)(nil),
+		(*KnowledgeBaseCall_RecordQuestion)(nil),
+		(*KnowledgeBaseCall_ReadInbox)(nil),
+		(*KnowledgeBaseCall_ReviewFeedback)(nil),
+		(*KnowledgeBaseCall_ReviewUnanswered)(nil),
 		(*KnowledgeBaseCall_GetAssistant)(nil),
 		(*KnowledgeBaseCall_ListTestQuestions)(nil),
 		(*KnowledgeBaseCall_SuggestTestQuestions)(nil),
@@ -15924,6 +16093,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Unanswered)(nil),
 		(*KnowledgeBaseReply_Frequent)(nil),
 		(*KnowledgeBaseReply_Assistant)(nil),
+		(*KnowledgeBaseReply_Inbox)(nil),
 		(*KnowledgeBaseReply_TestQuestions)(nil),
 		(*KnowledgeBaseReply_TestRun)(nil),
 		(*KnowledgeBaseReply_TestRuns)(nil),
@@ -16037,6 +16207,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_DeleteScimResource)(nil),
 		(*TenantCall_GetConversationSettings)(nil),
 		(*TenantCall_UpdateConversationSettings)(nil),
+		(*TenantCall_GetReviewSettings)(nil),
+		(*TenantCall_UpdateReviewSettings)(nil),
 		(*TenantCall_HoldDraft)(nil),
 		(*TenantCall_AdmitKnowledgeBase)(nil),
 		(*TenantCall_AddFile)(nil),
@@ -16091,6 +16263,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_PlaceLease)(nil),
 		(*TenantReply_Recount)(nil),
 		(*TenantReply_ConversationSettings)(nil),
+		(*TenantReply_ReviewSettings)(nil),
 		(*TenantReply_HeldDrafts)(nil),
 		(*TenantReply_File)(nil),
 		(*TenantReply_Webhook)(nil),

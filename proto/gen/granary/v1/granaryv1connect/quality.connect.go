@@ -39,6 +39,21 @@ const (
 	// QualityServiceGetSharedAnswerProcedure is the procedure name of the QualityService's
 	// GetSharedAnswer RPC.
 	QualityServiceGetSharedAnswerProcedure = "/granary.v1.QualityService/GetSharedAnswer"
+	// QualityServiceListReviewItemsProcedure is the procedure name of the QualityService's
+	// ListReviewItems RPC.
+	QualityServiceListReviewItemsProcedure = "/granary.v1.QualityService/ListReviewItems"
+	// QualityServiceGetReviewItemProcedure is the procedure name of the QualityService's GetReviewItem
+	// RPC.
+	QualityServiceGetReviewItemProcedure = "/granary.v1.QualityService/GetReviewItem"
+	// QualityServiceUpdateReviewItemProcedure is the procedure name of the QualityService's
+	// UpdateReviewItem RPC.
+	QualityServiceUpdateReviewItemProcedure = "/granary.v1.QualityService/UpdateReviewItem"
+	// QualityServiceGetReviewSettingsProcedure is the procedure name of the QualityService's
+	// GetReviewSettings RPC.
+	QualityServiceGetReviewSettingsProcedure = "/granary.v1.QualityService/GetReviewSettings"
+	// QualityServiceUpdateReviewSettingsProcedure is the procedure name of the QualityService's
+	// UpdateReviewSettings RPC.
+	QualityServiceUpdateReviewSettingsProcedure = "/granary.v1.QualityService/UpdateReviewSettings"
 	// QualityServiceListTestQuestionsProcedure is the procedure name of the QualityService's
 	// ListTestQuestions RPC.
 	QualityServiceListTestQuestionsProcedure = "/granary.v1.QualityService/ListTestQuestions"
@@ -102,6 +117,46 @@ var (
 			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("GetSharedAnswer"),
 			Procedure:        QualityServiceGetSharedAnswerProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	qualityServiceListReviewItemsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("ListReviewItems"),
+			Procedure:        QualityServiceListReviewItemsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	qualityServiceGetReviewItemSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("GetReviewItem"),
+			Procedure:        QualityServiceGetReviewItemProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	qualityServiceUpdateReviewItemSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("UpdateReviewItem"),
+			Procedure:        QualityServiceUpdateReviewItemProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	qualityServiceGetReviewSettingsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("GetReviewSettings"),
+			Procedure:        QualityServiceGetReviewSettingsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	qualityServiceUpdateReviewSettingsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("UpdateReviewSettings"),
+			Procedure:        QualityServiceUpdateReviewSettingsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
 	qualityServiceListTestQuestionsSpec = sync.OnceValue(func() connect.Spec {
@@ -184,6 +239,20 @@ type QualityServiceClient interface {
 	// Returns the answer that a user shared with their feedback, if the caller may read all its sources.
 	// Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
 	GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error)
+	// Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log.
+	// Errors: those of ListFeedback, unless the setting restricted_editors admits the caller.
+	ListReviewItems(context.Context, *v1.ListReviewItemsRequest) (*v1.ListReviewItemsResponse, error)
+	// Returns an item of the inbox with its answer and the passages that the LLM read.
+	// Errors: those of ListReviewItems; NOT_FOUND (REVIEW_ITEM_NOT_FOUND).
+	GetReviewItem(context.Context, *v1.GetReviewItemRequest) (*v1.GetReviewItemResponse, error)
+	// Resolves, dismisses or reopens an item, and can keep its question as a test.
+	// Errors: those of GetReviewItem and SetTestQuestions.
+	UpdateReviewItem(context.Context, *v1.UpdateReviewItemRequest) (*v1.UpdateReviewItemResponse, error)
+	// Returns whether the tenant logs answers, and who can review them.
+	GetReviewSettings(context.Context, *v1.GetReviewSettingsRequest) (*v1.GetReviewSettingsResponse, error)
+	// Replaces the settings. The log covers only later questions. Turning it off erases it, making it anonymous
+	// erases its named entries, and a shorter retention applies to all. Repeat the call after an error.
+	UpdateReviewSettings(context.Context, *v1.UpdateReviewSettingsRequest) (*v1.UpdateReviewSettingsResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
 	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
@@ -251,6 +320,20 @@ type QualityServiceHandler interface {
 	// Returns the answer that a user shared with their feedback, if the caller may read all its sources.
 	// Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
 	GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error)
+	// Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log.
+	// Errors: those of ListFeedback, unless the setting restricted_editors admits the caller.
+	ListReviewItems(context.Context, *v1.ListReviewItemsRequest) (*v1.ListReviewItemsResponse, error)
+	// Returns an item of the inbox with its answer and the passages that the LLM read.
+	// Errors: those of ListReviewItems; NOT_FOUND (REVIEW_ITEM_NOT_FOUND).
+	GetReviewItem(context.Context, *v1.GetReviewItemRequest) (*v1.GetReviewItemResponse, error)
+	// Resolves, dismisses or reopens an item, and can keep its question as a test.
+	// Errors: those of GetReviewItem and SetTestQuestions.
+	UpdateReviewItem(context.Context, *v1.UpdateReviewItemRequest) (*v1.UpdateReviewItemResponse, error)
+	// Returns whether the tenant logs answers, and who can review them.
+	GetReviewSettings(context.Context, *v1.GetReviewSettingsRequest) (*v1.GetReviewSettingsResponse, error)
+	// Replaces the settings. The log covers only later questions. Turning it off erases it, making it anonymous
+	// erases its named entries, and a shorter retention applies to all. Repeat the call after an error.
+	UpdateReviewSettings(context.Context, *v1.UpdateReviewSettingsRequest) (*v1.UpdateReviewSettingsResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
 	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
@@ -286,6 +369,11 @@ func RegisterQualityServiceHandler(server *connect.Server, svc QualityServiceHan
 		connect.Method{Spec: qualityServiceListFrequentQueriesSpec(), Handler: adapter.listFrequentQueries},
 		connect.Method{Spec: qualityServiceDeleteUnansweredQuestionsSpec(), Handler: adapter.deleteUnansweredQuestions},
 		connect.Method{Spec: qualityServiceGetSharedAnswerSpec(), Handler: adapter.getSharedAnswer},
+		connect.Method{Spec: qualityServiceListReviewItemsSpec(), Handler: adapter.listReviewItems},
+		connect.Method{Spec: qualityServiceGetReviewItemSpec(), Handler: adapter.getReviewItem},
+		connect.Method{Spec: qualityServiceUpdateReviewItemSpec(), Handler: adapter.updateReviewItem},
+		connect.Method{Spec: qualityServiceGetReviewSettingsSpec(), Handler: adapter.getReviewSettings},
+		connect.Method{Spec: qualityServiceUpdateReviewSettingsSpec(), Handler: adapter.updateReviewSettings},
 		connect.Method{Spec: qualityServiceListTestQuestionsSpec(), Handler: adapter.listTestQuestions},
 		connect.Method{Spec: qualityServiceSuggestTestQuestionsSpec(), Handler: adapter.suggestTestQuestions},
 		connect.Method{Spec: qualityServiceSetTestQuestionsSpec(), Handler: adapter.setTestQuestions},
@@ -334,6 +422,26 @@ func (UnimplementedQualityServiceHandler) DeleteUnansweredQuestions(context.Cont
 
 func (UnimplementedQualityServiceHandler) GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.GetSharedAnswer is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) ListReviewItems(context.Context, *v1.ListReviewItemsRequest) (*v1.ListReviewItemsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.ListReviewItems is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) GetReviewItem(context.Context, *v1.GetReviewItemRequest) (*v1.GetReviewItemResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.GetReviewItem is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) UpdateReviewItem(context.Context, *v1.UpdateReviewItemRequest) (*v1.UpdateReviewItemResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.UpdateReviewItem is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) GetReviewSettings(context.Context, *v1.GetReviewSettingsRequest) (*v1.GetReviewSettingsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.GetReviewSettings is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) UpdateReviewSettings(context.Context, *v1.UpdateReviewSettingsRequest) (*v1.UpdateReviewSettingsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.UpdateReviewSettings is not implemented")
 }
 
 func (UnimplementedQualityServiceHandler) ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error) {
@@ -407,6 +515,46 @@ func (c *qualityServiceClient) DeleteUnansweredQuestions(ctx context.Context, re
 func (c *qualityServiceClient) GetSharedAnswer(ctx context.Context, req *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error) {
 	var res v1.GetSharedAnswerResponse
 	if err := c.client.CallUnary(ctx, qualityServiceGetSharedAnswerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) ListReviewItems(ctx context.Context, req *v1.ListReviewItemsRequest) (*v1.ListReviewItemsResponse, error) {
+	var res v1.ListReviewItemsResponse
+	if err := c.client.CallUnary(ctx, qualityServiceListReviewItemsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) GetReviewItem(ctx context.Context, req *v1.GetReviewItemRequest) (*v1.GetReviewItemResponse, error) {
+	var res v1.GetReviewItemResponse
+	if err := c.client.CallUnary(ctx, qualityServiceGetReviewItemSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) UpdateReviewItem(ctx context.Context, req *v1.UpdateReviewItemRequest) (*v1.UpdateReviewItemResponse, error) {
+	var res v1.UpdateReviewItemResponse
+	if err := c.client.CallUnary(ctx, qualityServiceUpdateReviewItemSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) GetReviewSettings(ctx context.Context, req *v1.GetReviewSettingsRequest) (*v1.GetReviewSettingsResponse, error) {
+	var res v1.GetReviewSettingsResponse
+	if err := c.client.CallUnary(ctx, qualityServiceGetReviewSettingsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) UpdateReviewSettings(ctx context.Context, req *v1.UpdateReviewSettingsRequest) (*v1.UpdateReviewSettingsResponse, error) {
+	var res v1.UpdateReviewSettingsResponse
+	if err := c.client.CallUnary(ctx, qualityServiceUpdateReviewSettingsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -532,6 +680,66 @@ func (h qualityServiceHandler) getSharedAnswer(ctx context.Context, _ connect.Sp
 		return err
 	}
 	res, err := h.svc.GetSharedAnswer(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) listReviewItems(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListReviewItemsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListReviewItems(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) getReviewItem(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetReviewItemRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetReviewItem(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) updateReviewItem(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UpdateReviewItemRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.UpdateReviewItem(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) getReviewSettings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetReviewSettingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetReviewSettings(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) updateReviewSettings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UpdateReviewSettingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.UpdateReviewSettings(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -2,17 +2,17 @@
 // @generated from file granary/v1/quality.proto (package granary.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { AnswerOutcome, AnswerStatement } from "./ask_pb.js";
 import { file_granary_v1_ask } from "./ask_pb.js";
-import type { RetrievalConfig } from "./config_pb.js";
+import type { AnswerLog, RetrievalConfig } from "./config_pb.js";
 import { file_granary_v1_config } from "./config_pb.js";
 import type { DocumentState } from "./document_pb.js";
 import { file_granary_v1_document } from "./document_pb.js";
-import type { Hit } from "./search_pb.js";
+import type { Feedback, Hit } from "./search_pb.js";
 import { file_granary_v1_search } from "./search_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/quality.proto.
  */
 export const file_granary_v1_quality: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iXwoNRnJlcXVlbnRRdWVyeRINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxItCglsYXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIjQKGkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIkkKG0xpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZRIqCgdxdWVyaWVzGAEgAygLMhkuZ3JhbmFyeS52MS5GcmVxdWVudFF1ZXJ5IksKIERlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg8KB3F1ZXJpZXMYAiADKAkiIwohRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIkUKFkdldFNoYXJlZEFuc3dlclJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEwoLZmVlZGJhY2tfaWQYAiABKAkilQEKF0dldFNoYXJlZEFuc3dlclJlc3BvbnNlEi8KCnN0YXRlbWVudHMYASADKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudBIdCgRoaXRzGAIgAygLMg8uZ3JhbmFyeS52MS5IaXQSKgoHb3V0Y29tZRgDIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZSJqCgxUZXN0UXVlc3Rpb24SCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAkSLwoJZG9jdW1lbnRzGAMgAygLMhwuZ3JhbmFyeS52MS5FeHBlY3RlZERvY3VtZW50Eg4KBnBocmFzZRgEIAEoCSJFChBFeHBlY3RlZERvY3VtZW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgdkZWxldGVkGAMgASgIIjIKGExpc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJyChlMaXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhAKCHJldmlzaW9uGAIgASgDEhYKDnF1ZXN0aW9uc19oYXNoGAMgASgJIjUKG1N1Z2dlc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJLChxTdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uInIKF1NldFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEisKCXF1ZXN0aW9ucxgCIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiRwoYU2V0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uIlUKGkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA2lkcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIh0KG0RlbGV0ZVRlc3RRdWVzdGlvbnNSZXNwb25zZSK0AwoHVGVzdFJ1bhIOCgZudW1iZXIYASABKAUSDQoFbGFiZWwYAiABKAkSLwoLY3JlYXRlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGAQgASgDEi4KCXJldHJpZXZhbBgFIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg0KBW1vZGVsGAYgASgJEhYKDnF1ZXN0aW9uc19oYXNoGAcgASgJEhYKDnF1ZXN0aW9uX2NvdW50GAggASgFEhAKCGhpdF9yYXRlGAkgASgBEhYKDmZpcnN0X2hpdF9yYXRlGAogASgBEhEKCW1lYW5fcmFuaxgLIAEoARIcChRtZWFuX3JlY2lwcm9jYWxfcmFuaxgMIAEoARIWCg5mYWxsYmFja19jb3VudBgNIAEoBRIRCgl1bnNldHRsZWQYDiABKAgSJwoHcmVzdWx0cxgPIAMoCzIWLmdyYW5hcnkudjEuVGVzdFJlc3VsdBIpCgdhbnN3ZXJzGMACIAEoCzIXLmdyYW5hcnkudjEuQW5zd2VyU2NvcmUiWQoKVGVzdFJlc3VsdBITCgtxdWVzdGlvbl9pZBgBIAEoCRIMCgRyYW5rGAIgASgFEigKBmFuc3dlchjAAiABKAsyFy5ncmFuYXJ5LnYxLkFuc3dlclNjb3JlIoEBChRDcmVhdGVUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJEg0KBWxhYmVsGAQgASgJIogBChVDcmVhdGVUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuEhYKDWludGVyaW1fY291bnQYrAIgASgFEjUKEWludGVyaW1fdGltZV9sZWZ0GK0CIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiItChNMaXN0VGVzdFJ1bnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIjkKFExpc3RUZXN0UnVuc1Jlc3BvbnNlEiEKBHJ1bnMYASADKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4iOwoRR2V0VGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGbnVtYmVyGAIgASgFIjYKEkdldFRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4ihQEKC0Fuc3dlclNjb3JlEhgKEHBocmFzZXNfZXhwZWN0ZWQYASABKAUSFwoPcGhyYXNlc19wcmVzZW50GAIgASgFEhoKEmRvY3VtZW50c19leHBlY3RlZBgDIAEoBRIXCg9kb2N1bWVudHNfY2l0ZWQYBCABKAUSDgoGdG9rZW5zGAUgASgDIpgBChJUZXN0QW5zd2Vyc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbGFiZWwYAyABKAkSKwoJcXVlc3Rpb25zGAQgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iiAEKE1Rlc3RBbnN3ZXJzUmVzcG9uc2USKAoGcmVzdWx0GAEgASgLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0SAASIgoDcnVuGAIgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuSAASDQoFcXVlcnkYAyABKAkSDAoEdGV4dBgEIAEoCUIGCgRpdGVtMq0KCg5RdWFsaXR5U2VydmljZRJWCgxHZXRBbmFseXRpY3MSHy5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1Jlc3BvbnNlIgOQAgESdwoXTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnMSKi5ncmFuYXJ5LnYxLkxpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBorLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmsKE0xpc3RGcmVxdWVudFF1ZXJpZXMSJi5ncmFuYXJ5LnYxLkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0GicuZ3JhbmFyeS52MS5MaXN0RnJlcXVlbnRRdWVyaWVzUmVzcG9uc2UiA5ACARJ9ChlEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zEiwuZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBotLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISXwoPR2V0U2hhcmVkQW5zd2VyEiIuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXNwb25zZSIDkAIBEmUKEUxpc3RUZXN0UXVlc3Rpb25zEiQuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJS5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJuChRTdWdnZXN0VGVzdFF1ZXN0aW9ucxInLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiguZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESYgoQU2V0VGVzdFF1ZXN0aW9ucxIjLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJC5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICEmsKE0RlbGV0ZVRlc3RRdWVzdGlvbnMSJi5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0GicuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJZCg1DcmVhdGVUZXN0UnVuEiAuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVxdWVzdBohLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlc3BvbnNlIgOQAgISUAoLVGVzdEFuc3dlcnMSHi5ncmFuYXJ5LnYxLlRlc3RBbnN3ZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXNwb25zZTABElYKDExpc3RUZXN0UnVucxIfLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVzcG9uc2UiA5ACARJQCgpHZXRUZXN0UnVuEh0uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVxdWVzdBoeLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_config, file_granary_v1_document, file_granary_v1_search]);
+  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iXwoNRnJlcXVlbnRRdWVyeRINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxItCglsYXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIjQKGkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIkkKG0xpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZRIqCgdxdWVyaWVzGAEgAygLMhkuZ3JhbmFyeS52MS5GcmVxdWVudFF1ZXJ5IksKIERlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg8KB3F1ZXJpZXMYAiADKAkiIwohRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIkUKFkdldFNoYXJlZEFuc3dlclJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEwoLZmVlZGJhY2tfaWQYAiABKAkilQEKF0dldFNoYXJlZEFuc3dlclJlc3BvbnNlEi8KCnN0YXRlbWVudHMYASADKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudBIdCgRoaXRzGAIgAygLMg8uZ3JhbmFyeS52MS5IaXQSKgoHb3V0Y29tZRgDIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZSJqCgxUZXN0UXVlc3Rpb24SCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAkSLwoJZG9jdW1lbnRzGAMgAygLMhwuZ3JhbmFyeS52MS5FeHBlY3RlZERvY3VtZW50Eg4KBnBocmFzZRgEIAEoCSJFChBFeHBlY3RlZERvY3VtZW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgdkZWxldGVkGAMgASgIIjIKGExpc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJyChlMaXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhAKCHJldmlzaW9uGAIgASgDEhYKDnF1ZXN0aW9uc19oYXNoGAMgASgJIjUKG1N1Z2dlc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJLChxTdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uInIKF1NldFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEisKCXF1ZXN0aW9ucxgCIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiRwoYU2V0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uIlUKGkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA2lkcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIh0KG0RlbGV0ZVRlc3RRdWVzdGlvbnNSZXNwb25zZSK0AwoHVGVzdFJ1bhIOCgZudW1iZXIYASABKAUSDQoFbGFiZWwYAiABKAkSLwoLY3JlYXRlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGAQgASgDEi4KCXJldHJpZXZhbBgFIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg0KBW1vZGVsGAYgASgJEhYKDnF1ZXN0aW9uc19oYXNoGAcgASgJEhYKDnF1ZXN0aW9uX2NvdW50GAggASgFEhAKCGhpdF9yYXRlGAkgASgBEhYKDmZpcnN0X2hpdF9yYXRlGAogASgBEhEKCW1lYW5fcmFuaxgLIAEoARIcChRtZWFuX3JlY2lwcm9jYWxfcmFuaxgMIAEoARIWCg5mYWxsYmFja19jb3VudBgNIAEoBRIRCgl1bnNldHRsZWQYDiABKAgSJwoHcmVzdWx0cxgPIAMoCzIWLmdyYW5hcnkudjEuVGVzdFJlc3VsdBIpCgdhbnN3ZXJzGMACIAEoCzIXLmdyYW5hcnkudjEuQW5zd2VyU2NvcmUiWQoKVGVzdFJlc3VsdBITCgtxdWVzdGlvbl9pZBgBIAEoCRIMCgRyYW5rGAIgASgFEigKBmFuc3dlchjAAiABKAsyFy5ncmFuYXJ5LnYxLkFuc3dlclNjb3JlIoEBChRDcmVhdGVUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJEg0KBWxhYmVsGAQgASgJIogBChVDcmVhdGVUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuEhYKDWludGVyaW1fY291bnQYrAIgASgFEjUKEWludGVyaW1fdGltZV9sZWZ0GK0CIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiItChNMaXN0VGVzdFJ1bnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIjkKFExpc3RUZXN0UnVuc1Jlc3BvbnNlEiEKBHJ1bnMYASADKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4iOwoRR2V0VGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGbnVtYmVyGAIgASgFIjYKEkdldFRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4ihQEKC0Fuc3dlclNjb3JlEhgKEHBocmFzZXNfZXhwZWN0ZWQYASABKAUSFwoPcGhyYXNlc19wcmVzZW50GAIgASgFEhoKEmRvY3VtZW50c19leHBlY3RlZBgDIAEoBRIXCg9kb2N1bWVudHNfY2l0ZWQYBCABKAUSDgoGdG9rZW5zGAUgASgDIpgBChJUZXN0QW5zd2Vyc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbGFiZWwYAyABKAkSKwoJcXVlc3Rpb25zGAQgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iiAEKE1Rlc3RBbnN3ZXJzUmVzcG9uc2USKAoGcmVzdWx0GAEgASgLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0SAASIgoDcnVuGAIgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuSAASDQoFcXVlcnkYAyABKAkSDAoEdGV4dBgEIAEoCUIGCgRpdGVtIqsCCgpSZXZpZXdJdGVtEgoKAmlkGAEgASgJEhAKCHF1ZXN0aW9uGAIgASgJEiYKBXN0YXRlGAMgASgOMhcuZ3JhbmFyeS52MS5SZXZpZXdTdGF0ZRImCghmZWVkYmFjaxgEIAMoCzIULmdyYW5hcnkudjEuRmVlZGJhY2sSFgoOZmVlZGJhY2tfY291bnQYBSABKAUSGAoQdW5hbnN3ZXJlZF9jb3VudBgGIAEoAxItCglsYXN0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgwKBHVzZXIYCCABKAkSKgoHb3V0Y29tZRgJIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZRIUCgxjb25maWRlbnRpYWwYCiABKAgiwAEKDlJldmlld2VkQW5zd2VyEi8KCnN0YXRlbWVudHMYASADKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudBIhCghwYXNzYWdlcxgCIAMoCzIPLmdyYW5hcnkudjEuSGl0EioKB291dGNvbWUYAyABKA4yGS5ncmFuYXJ5LnYxLkFuc3dlck91dGNvbWUSGQoRY2hhbmdlZF9kb2N1bWVudHMYBCADKAkSEwoLZmVlZGJhY2tfaWQYBSABKAkifwoWTGlzdFJldmlld0l0ZW1zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRImCgVzdGF0ZRgCIAEoDjIXLmdyYW5hcnkudjEuUmV2aWV3U3RhdGUSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkibQoXTGlzdFJldmlld0l0ZW1zUmVzcG9uc2USJQoFaXRlbXMYASADKAsyFi5ncmFuYXJ5LnYxLlJldmlld0l0ZW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhIKCnJlc3RyaWN0ZWQYAyABKAgiOgoUR2V0UmV2aWV3SXRlbVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSCgoCaWQYAiABKAkifQoVR2V0UmV2aWV3SXRlbVJlc3BvbnNlEiQKBGl0ZW0YASABKAsyFi5ncmFuYXJ5LnYxLlJldmlld0l0ZW0SKgoGYW5zd2VyGAIgASgLMhouZ3JhbmFyeS52MS5SZXZpZXdlZEFuc3dlchISCgpyZXN0cmljdGVkGAMgASgIIpYBChdVcGRhdGVSZXZpZXdJdGVtUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIKCgJpZBgCIAEoCRImCgVzdGF0ZRgDIAEoDjIXLmdyYW5hcnkudjEuUmV2aWV3U3RhdGUSLwoNdGVzdF9xdWVzdGlvbhgEIAEoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uIhoKGFVwZGF0ZVJldmlld0l0ZW1SZXNwb25zZSJvCg5SZXZpZXdTZXR0aW5ncxIpCgphbnN3ZXJfbG9nGAEgASgOMhUuZ3JhbmFyeS52MS5BbnN3ZXJMb2cSFgoOcmV0ZW50aW9uX2RheXMYAiABKAUSGgoScmVzdHJpY3RlZF9lZGl0b3JzGAMgASgIIhoKGEdldFJldmlld1NldHRpbmdzUmVxdWVzdCJJChlHZXRSZXZpZXdTZXR0aW5nc1Jlc3BvbnNlEiwKCHNldHRpbmdzGAEgASgLMhouZ3JhbmFyeS52MS5SZXZpZXdTZXR0aW5ncyJfChtVcGRhdGVSZXZpZXdTZXR0aW5nc1JlcXVlc3QSLAoIc2V0dGluZ3MYASABKAsyGi5ncmFuYXJ5LnYxLlJldmlld1NldHRpbmdzEhIKCnJlcXVlc3RfaWQYAiABKAkiTAocVXBkYXRlUmV2aWV3U2V0dGluZ3NSZXNwb25zZRIsCghzZXR0aW5ncxgBIAEoCzIaLmdyYW5hcnkudjEuUmV2aWV3U2V0dGluZ3MqrAEKC1Jldmlld1N0YXRlEhwKGFJFVklFV19TVEFURV9VTlNQRUNJRklFRBAAEhUKEVJFVklFV19TVEFURV9PUEVOEAESGQoVUkVWSUVXX1NUQVRFX1JFU09MVkVEEAISGgoWUkVWSUVXX1NUQVRFX0RJU01JU1NFRBADEhgKFFJFVklFV19TVEFURV9IRUxQRlVMEAQSFwoTUkVWSUVXX1NUQVRFX0xPR0dFRBAFMqQOCg5RdWFsaXR5U2VydmljZRJWCgxHZXRBbmFseXRpY3MSHy5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1Jlc3BvbnNlIgOQAgESdwoXTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnMSKi5ncmFuYXJ5LnYxLkxpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBorLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmsKE0xpc3RGcmVxdWVudFF1ZXJpZXMSJi5ncmFuYXJ5LnYxLkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0GicuZ3JhbmFyeS52MS5MaXN0RnJlcXVlbnRRdWVyaWVzUmVzcG9uc2UiA5ACARJ9ChlEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zEiwuZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBotLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISXwoPR2V0U2hhcmVkQW5zd2VyEiIuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXNwb25zZSIDkAIBEl8KD0xpc3RSZXZpZXdJdGVtcxIiLmdyYW5hcnkudjEuTGlzdFJldmlld0l0ZW1zUmVxdWVzdBojLmdyYW5hcnkudjEuTGlzdFJldmlld0l0ZW1zUmVzcG9uc2UiA5ACARJZCg1HZXRSZXZpZXdJdGVtEiAuZ3JhbmFyeS52MS5HZXRSZXZpZXdJdGVtUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0UmV2aWV3SXRlbVJlc3BvbnNlIgOQAgESYgoQVXBkYXRlUmV2aWV3SXRlbRIjLmdyYW5hcnkudjEuVXBkYXRlUmV2aWV3SXRlbVJlcXVlc3QaJC5ncmFuYXJ5LnYxLlVwZGF0ZVJldmlld0l0ZW1SZXNwb25zZSIDkAICEmUKEUdldFJldmlld1NldHRpbmdzEiQuZ3JhbmFyeS52MS5HZXRSZXZpZXdTZXR0aW5nc1JlcXVlc3QaJS5ncmFuYXJ5LnYxLkdldFJldmlld1NldHRpbmdzUmVzcG9uc2UiA5ACARJuChRVcGRhdGVSZXZpZXdTZXR0aW5ncxInLmdyYW5hcnkudjEuVXBkYXRlUmV2aWV3U2V0dGluZ3NSZXF1ZXN0GiguZ3JhbmFyeS52MS5VcGRhdGVSZXZpZXdTZXR0aW5nc1Jlc3BvbnNlIgOQAgISZQoRTGlzdFRlc3RRdWVzdGlvbnMSJC5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBolLmdyYW5hcnkudjEuTGlzdFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAIBEm4KFFN1Z2dlc3RUZXN0UXVlc3Rpb25zEicuZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaKC5ncmFuYXJ5LnYxLlN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJiChBTZXRUZXN0UXVlc3Rpb25zEiMuZ3JhbmFyeS52MS5TZXRUZXN0UXVlc3Rpb25zUmVxdWVzdBokLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISawoTRGVsZXRlVGVzdFF1ZXN0aW9ucxImLmdyYW5hcnkudjEuRGVsZXRlVGVzdFF1ZXN0aW9uc1JlcXVlc3QaJy5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICElkKDUNyZWF0ZVRlc3RSdW4SIC5ncmFuYXJ5LnYxLkNyZWF0ZVRlc3RSdW5SZXF1ZXN0GiEuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVzcG9uc2UiA5ACAhJQCgtUZXN0QW5zd2VycxIeLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5UZXN0QW5zd2Vyc1Jlc3BvbnNlMAESVgoMTGlzdFRlc3RSdW5zEh8uZ3JhbmFyeS52MS5MaXN0VGVzdFJ1bnNSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0VGVzdFJ1bnNSZXNwb25zZSIDkAIBElAKCkdldFRlc3RSdW4SHS5ncmFuYXJ5LnYxLkdldFRlc3RSdW5SZXF1ZXN0Gh4uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_config, file_granary_v1_document, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.GetAnalyticsRequest
@@ -1165,6 +1165,463 @@ export const TestAnswersResponseSchema: GenMessage<TestAnswersResponse> = /*@__P
   messageDesc(file_granary_v1_quality, 35);
 
 /**
+ * A question with the feedback on it and the times it went unanswered, or one entry of the answer log.
+ *
+ * @generated from message granary.v1.ReviewItem
+ */
+export type ReviewItem = Message<"granary.v1.ReviewItem"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * Empty for feedback without a query.
+   *
+   * @generated from field: string question = 2;
+   */
+  question: string;
+
+  /**
+   * @generated from field: granary.v1.ReviewState state = 3;
+   */
+  state: ReviewState;
+
+  /**
+   * The latest feedback, newest first: one entry in a list, and up to 50 in GetReviewItem.
+   *
+   * @generated from field: repeated granary.v1.Feedback feedback = 4;
+   */
+  feedback: Feedback[];
+
+  /**
+   * @generated from field: int32 feedback_count = 5;
+   */
+  feedbackCount: number;
+
+  /**
+   * Number of searches and questions that found no answer.
+   *
+   * @generated from field: int64 unanswered_count = 6;
+   */
+  unansweredCount: bigint;
+
+  /**
+   * When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+   *
+   * @generated from field: google.protobuf.Timestamp last_time = 7;
+   */
+  lastTime?: Timestamp;
+
+  /**
+   * In a named answer log: who asked.
+   *
+   * @generated from field: string user = 8;
+   */
+  user: string;
+
+  /**
+   * In the answer log: how the answer ended.
+   *
+   * @generated from field: granary.v1.AnswerOutcome outcome = 9;
+   */
+  outcome: AnswerOutcome;
+
+  /**
+   * Some editors who can read the test questions may not read this question.
+   *
+   * @generated from field: bool confidential = 10;
+   */
+  confidential: boolean;
+};
+
+/**
+ * Describes the message granary.v1.ReviewItem.
+ * Use `create(ReviewItemSchema)` to create a new message.
+ */
+export const ReviewItemSchema: GenMessage<ReviewItem> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 36);
+
+/**
+ * An answer that a user shared, or that the answer log has.
+ *
+ * @generated from message granary.v1.ReviewedAnswer
+ */
+export type ReviewedAnswer = Message<"granary.v1.ReviewedAnswer"> & {
+  /**
+   * @generated from field: repeated granary.v1.AnswerStatement statements = 1;
+   */
+  statements: AnswerStatement[];
+
+  /**
+   * The first 200 passages that the LLM was given, which citations refer to. Their text is read from the
+   * documents, so it is empty for changed_documents.
+   *
+   * @generated from field: repeated granary.v1.Hit passages = 2;
+   */
+  passages: Hit[];
+
+  /**
+   * @generated from field: granary.v1.AnswerOutcome outcome = 3;
+   */
+  outcome: AnswerOutcome;
+
+  /**
+   * The documents of passages that have a newer version now.
+   *
+   * @generated from field: repeated string changed_documents = 4;
+   */
+  changedDocuments: string[];
+
+  /**
+   * The feedback that it was shared with. Empty if it comes from the answer log.
+   *
+   * @generated from field: string feedback_id = 5;
+   */
+  feedbackId: string;
+};
+
+/**
+ * Describes the message granary.v1.ReviewedAnswer.
+ * Use `create(ReviewedAnswerSchema)` to create a new message.
+ */
+export const ReviewedAnswerSchema: GenMessage<ReviewedAnswer> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 37);
+
+/**
+ * @generated from message granary.v1.ListReviewItemsRequest
+ */
+export type ListReviewItemsRequest = Message<"granary.v1.ListReviewItemsRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Default: OPEN.
+   *
+   * @generated from field: granary.v1.ReviewState state = 2;
+   */
+  state: ReviewState;
+
+  /**
+   * Maximum number of results per page. Default: 50.
+   *
+   * @generated from field: int32 page_size = 3;
+   */
+  pageSize: number;
+
+  /**
+   * The next_page_token of the previous page.
+   *
+   * @generated from field: string page_token = 4;
+   */
+  pageToken: string;
+};
+
+/**
+ * Describes the message granary.v1.ListReviewItemsRequest.
+ * Use `create(ListReviewItemsRequestSchema)` to create a new message.
+ */
+export const ListReviewItemsRequestSchema: GenMessage<ListReviewItemsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 38);
+
+/**
+ * @generated from message granary.v1.ListReviewItemsResponse
+ */
+export type ListReviewItemsResponse = Message<"granary.v1.ListReviewItemsResponse"> & {
+  /**
+   * @generated from field: repeated granary.v1.ReviewItem items = 1;
+   */
+  items: ReviewItem[];
+
+  /**
+   * Token for the next page. Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 2;
+   */
+  nextPageToken: string;
+
+  /**
+   * The caller may not see all documents, and so gets only the items whose sources they may read.
+   *
+   * @generated from field: bool restricted = 3;
+   */
+  restricted: boolean;
+};
+
+/**
+ * Describes the message granary.v1.ListReviewItemsResponse.
+ * Use `create(ListReviewItemsResponseSchema)` to create a new message.
+ */
+export const ListReviewItemsResponseSchema: GenMessage<ListReviewItemsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 39);
+
+/**
+ * @generated from message granary.v1.GetReviewItemRequest
+ */
+export type GetReviewItemRequest = Message<"granary.v1.GetReviewItemRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * @generated from field: string id = 2;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message granary.v1.GetReviewItemRequest.
+ * Use `create(GetReviewItemRequestSchema)` to create a new message.
+ */
+export const GetReviewItemRequestSchema: GenMessage<GetReviewItemRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 40);
+
+/**
+ * @generated from message granary.v1.GetReviewItemResponse
+ */
+export type GetReviewItemResponse = Message<"granary.v1.GetReviewItemResponse"> & {
+  /**
+   * @generated from field: granary.v1.ReviewItem item = 1;
+   */
+  item?: ReviewItem;
+
+  /**
+   * The latest shared answer whose sources the caller may read, or else such an answer to the same
+   * question in the answer log. Unset if there is neither.
+   *
+   * @generated from field: granary.v1.ReviewedAnswer answer = 2;
+   */
+  answer?: ReviewedAnswer;
+
+  /**
+   * As in ListReviewItemsResponse.
+   *
+   * @generated from field: bool restricted = 3;
+   */
+  restricted: boolean;
+};
+
+/**
+ * Describes the message granary.v1.GetReviewItemResponse.
+ * Use `create(GetReviewItemResponseSchema)` to create a new message.
+ */
+export const GetReviewItemResponseSchema: GenMessage<GetReviewItemResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 41);
+
+/**
+ * @generated from message granary.v1.UpdateReviewItemRequest
+ */
+export type UpdateReviewItemRequest = Message<"granary.v1.UpdateReviewItemRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * @generated from field: string id = 2;
+   */
+  id: string;
+
+  /**
+   * OPEN, RESOLVED or DISMISSED. An item that is HELPFUL or LOGGED keeps its state.
+   *
+   * @generated from field: granary.v1.ReviewState state = 3;
+   */
+  state: ReviewState;
+
+  /**
+   * A test question to keep. It replaces one with the same query, if the caller may list the test questions.
+   *
+   * @generated from field: granary.v1.TestQuestion test_question = 4;
+   */
+  testQuestion?: TestQuestion;
+};
+
+/**
+ * Describes the message granary.v1.UpdateReviewItemRequest.
+ * Use `create(UpdateReviewItemRequestSchema)` to create a new message.
+ */
+export const UpdateReviewItemRequestSchema: GenMessage<UpdateReviewItemRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 42);
+
+/**
+ * @generated from message granary.v1.UpdateReviewItemResponse
+ */
+export type UpdateReviewItemResponse = Message<"granary.v1.UpdateReviewItemResponse"> & {
+};
+
+/**
+ * Describes the message granary.v1.UpdateReviewItemResponse.
+ * Use `create(UpdateReviewItemResponseSchema)` to create a new message.
+ */
+export const UpdateReviewItemResponseSchema: GenMessage<UpdateReviewItemResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 43);
+
+/**
+ * What the editors of a tenant's knowledge bases can review.
+ *
+ * @generated from message granary.v1.ReviewSettings
+ */
+export type ReviewSettings = Message<"granary.v1.ReviewSettings"> & {
+  /**
+   * Default: OFF.
+   *
+   * @generated from field: granary.v1.AnswerLog answer_log = 1;
+   */
+  answerLog: AnswerLog;
+
+  /**
+   * How many days a logged answer is kept, and one that was shared by its answer_token. Default: 30.
+   *
+   * @generated from field: int32 retention_days = 2;
+   */
+  retentionDays: number;
+
+  /**
+   * Editors who may not see all documents get the items whose recorded sources they may read.
+   *
+   * @generated from field: bool restricted_editors = 3;
+   */
+  restrictedEditors: boolean;
+};
+
+/**
+ * Describes the message granary.v1.ReviewSettings.
+ * Use `create(ReviewSettingsSchema)` to create a new message.
+ */
+export const ReviewSettingsSchema: GenMessage<ReviewSettings> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 44);
+
+/**
+ * @generated from message granary.v1.GetReviewSettingsRequest
+ */
+export type GetReviewSettingsRequest = Message<"granary.v1.GetReviewSettingsRequest"> & {
+};
+
+/**
+ * Describes the message granary.v1.GetReviewSettingsRequest.
+ * Use `create(GetReviewSettingsRequestSchema)` to create a new message.
+ */
+export const GetReviewSettingsRequestSchema: GenMessage<GetReviewSettingsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 45);
+
+/**
+ * @generated from message granary.v1.GetReviewSettingsResponse
+ */
+export type GetReviewSettingsResponse = Message<"granary.v1.GetReviewSettingsResponse"> & {
+  /**
+   * @generated from field: granary.v1.ReviewSettings settings = 1;
+   */
+  settings?: ReviewSettings;
+};
+
+/**
+ * Describes the message granary.v1.GetReviewSettingsResponse.
+ * Use `create(GetReviewSettingsResponseSchema)` to create a new message.
+ */
+export const GetReviewSettingsResponseSchema: GenMessage<GetReviewSettingsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 46);
+
+/**
+ * @generated from message granary.v1.UpdateReviewSettingsRequest
+ */
+export type UpdateReviewSettingsRequest = Message<"granary.v1.UpdateReviewSettingsRequest"> & {
+  /**
+   * @generated from field: granary.v1.ReviewSettings settings = 1;
+   */
+  settings?: ReviewSettings;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 2;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.UpdateReviewSettingsRequest.
+ * Use `create(UpdateReviewSettingsRequestSchema)` to create a new message.
+ */
+export const UpdateReviewSettingsRequestSchema: GenMessage<UpdateReviewSettingsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 47);
+
+/**
+ * @generated from message granary.v1.UpdateReviewSettingsResponse
+ */
+export type UpdateReviewSettingsResponse = Message<"granary.v1.UpdateReviewSettingsResponse"> & {
+  /**
+   * @generated from field: granary.v1.ReviewSettings settings = 1;
+   */
+  settings?: ReviewSettings;
+};
+
+/**
+ * Describes the message granary.v1.UpdateReviewSettingsResponse.
+ * Use `create(UpdateReviewSettingsResponseSchema)` to create a new message.
+ */
+export const UpdateReviewSettingsResponseSchema: GenMessage<UpdateReviewSettingsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 48);
+
+/**
+ * The list of the inbox that an item is in.
+ *
+ * @generated from enum granary.v1.ReviewState
+ */
+export enum ReviewState {
+  /**
+   * @generated from enum value: REVIEW_STATE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A complaint or an unanswered question waits for a reviewer. A new one reopens its item.
+   *
+   * @generated from enum value: REVIEW_STATE_OPEN = 1;
+   */
+  OPEN = 1,
+
+  /**
+   * @generated from enum value: REVIEW_STATE_RESOLVED = 2;
+   */
+  RESOLVED = 2,
+
+  /**
+   * @generated from enum value: REVIEW_STATE_DISMISSED = 3;
+   */
+  DISMISSED = 3,
+
+  /**
+   * Feedback with a rating of 4 or 5.
+   *
+   * @generated from enum value: REVIEW_STATE_HELPFUL = 4;
+   */
+  HELPFUL = 4,
+
+  /**
+   * An entry of the answer log.
+   *
+   * @generated from enum value: REVIEW_STATE_LOGGED = 5;
+   */
+  LOGGED = 5,
+}
+
+/**
+ * Describes the enum granary.v1.ReviewState.
+ */
+export const ReviewStateSchema: GenEnum<ReviewState> = /*@__PURE__*/
+  enumDesc(file_granary_v1_quality, 0);
+
+/**
  * Search analytics and relevance evaluation for a knowledge base.
  *
  * @generated from service granary.v1.QualityService
@@ -1222,6 +1679,60 @@ export const QualityService: GenService<{
     methodKind: "unary";
     input: typeof GetSharedAnswerRequestSchema;
     output: typeof GetSharedAnswerResponseSchema;
+  },
+  /**
+   * Lists the inbox, newest first: feedback and unanswered questions, grouped by question, or the answer log.
+   * Errors: those of ListFeedback, unless the setting restricted_editors admits the caller.
+   *
+   * @generated from rpc granary.v1.QualityService.ListReviewItems
+   */
+  listReviewItems: {
+    methodKind: "unary";
+    input: typeof ListReviewItemsRequestSchema;
+    output: typeof ListReviewItemsResponseSchema;
+  },
+  /**
+   * Returns an item of the inbox with its answer and the passages that the LLM read.
+   * Errors: those of ListReviewItems; NOT_FOUND (REVIEW_ITEM_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.QualityService.GetReviewItem
+   */
+  getReviewItem: {
+    methodKind: "unary";
+    input: typeof GetReviewItemRequestSchema;
+    output: typeof GetReviewItemResponseSchema;
+  },
+  /**
+   * Resolves, dismisses or reopens an item, and can keep its question as a test.
+   * Errors: those of GetReviewItem and SetTestQuestions.
+   *
+   * @generated from rpc granary.v1.QualityService.UpdateReviewItem
+   */
+  updateReviewItem: {
+    methodKind: "unary";
+    input: typeof UpdateReviewItemRequestSchema;
+    output: typeof UpdateReviewItemResponseSchema;
+  },
+  /**
+   * Returns whether the tenant logs answers, and who can review them.
+   *
+   * @generated from rpc granary.v1.QualityService.GetReviewSettings
+   */
+  getReviewSettings: {
+    methodKind: "unary";
+    input: typeof GetReviewSettingsRequestSchema;
+    output: typeof GetReviewSettingsResponseSchema;
+  },
+  /**
+   * Replaces the settings. The log covers only later questions. Turning it off erases it, making it anonymous
+   * erases its named entries, and a shorter retention applies to all. Repeat the call after an error.
+   *
+   * @generated from rpc granary.v1.QualityService.UpdateReviewSettings
+   */
+  updateReviewSettings: {
+    methodKind: "unary";
+    input: typeof UpdateReviewSettingsRequestSchema;
+    output: typeof UpdateReviewSettingsResponseSchema;
   },
   /**
    * Lists all test questions (the evaluation set), oldest first.
