@@ -238,16 +238,15 @@ test("M6: feedback has a reason, and shows the answer only with consent @long", 
   await open("/kbs/handbook/quality/feedback", { tenant: admin });
   const rows = page.getByRole("listitem").filter({ hasText: `It is 150 now ${markup}` });
   await expect(rows).toHaveCount(2);
-  await expect(rows.last()).not.toContainText("Shared answer");
-  await rows.first().getByText("Shared answer").click();
-  await expect(rows.first()).toContainText(hotels);
-  await expect(rows.first().getByRole("link", { name: "travel.md" })).toBeVisible();
-  await checkAppearance(page, "quality-shared-answer");
+  await rows.last().getByRole("link").click();
+  await expect(page.getByText("The answer is not available.")).toBeVisible();
+  await page.goBack();
+  await page.getByRole("link", { name: hotelQuestion }).click();
+  await expect(page.getByRole("region", { name: hotelQuestion })).toContainText(hotels);
 
   await admin.call("DocumentService/DeleteDocument", { name: "knowledgeBases/handbook/documents/travel.md" });
   await page.reload();
-  await rows.first().getByText("Shared answer").click();
-  await expect(rows.first()).toContainText("This answer is not available.");
+  await expect(page.getByText("The answer is not available.")).toBeVisible();
 });
 
 test("M6: on a phone, tabs take one row that shows the current one @long", async ({ page, open }) => {

@@ -40,23 +40,24 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions @
   await expect(page.getByRole("figure").getByRole("row")).toHaveCount(31);
   await expect(row(page, / 5 2$/)).toBeVisible();
 
-  await press(page, "Unanswered", "link");
-  await expect(page.getByRole("listitem")).toContainText(["Zebras?2 searches", `${markup}1 report`]);
-  await checkAppearance(page, "quality-unanswered");
-  await press(page, `Dismiss ${markup}`);
-  await page.reload();
-  await expect(page.getByRole("dialog")).toContainText(markup);
-  await checkAppearance(page, "quality-dismiss");
+  await press(page, "Inbox", "link");
+  await expect(page.getByRole("listitem")).toContainText([`${markup}1 report`, "Zebras?Unanswered 2 times"]);
+  await checkAppearance(page, "quality-inbox");
+  await press(page, markup, "link");
   await press(page, "Dismiss");
-  await expect(page.getByRole("listitem")).toHaveCount(1);
-  await press(page, "Add as test question", "link");
+  await expect(page.getByText("This question is dismissed.")).toBeVisible();
+  await checkAppearance(page, "quality-dismissed");
+  await press(page, "Back to the inbox");
+  await expect(page.getByRole("listitem")).toHaveText([/^Zebras/]);
+  await press(page, "Zebras?", "link");
+  await press(page, "Resolve");
   await expect(page.getByRole("textbox", { name: "Question" })).toHaveValue("Zebras?");
-  await press(page, "Save");
+  await press(page, "Resolve");
   await expect(page.getByRole("alert")).toContainText("requires an expected document");
 
   await open("/kbs/office/quality/unanswered", { tenant: server.caller(admin.tenant, "viewer") });
   await expect(page.getByRole("heading", { name: "Index health" })).toBeVisible();
-  await expect(page.getByRole("link", { name: "Unanswered" })).toBeHidden();
+  await expect(page.getByRole("link", { name: "Inbox" })).toBeHidden();
 });
 
 test("C6 J1: feedback becomes test questions, which are edited and deleted @long", async ({ page, admin, open }) => {
@@ -65,11 +66,10 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted @long
   await say(admin, { query: markup, comment: markup, document: "hours.txt", rating: 4 });
   await say(admin, { query: "Is there lunch?", document: "hours.txt", kind: "FEEDBACK_KIND_WRONG" });
   await open("/kbs/office/quality/feedback");
-  await expect(page.getByText("3.3 of 5")).toBeVisible();
-  await checkAppearance(page, "quality-feedback");
-  await tabTo(page.getByLabel("Kind"), "ArrowDown");
+  await expect(page.getByRole("listitem")).toHaveText([/lunch/]);
+  await page.getByLabel("Show").selectOption("Rated helpful");
   await page.reload();
-  await expect(page.getByRole("listitem")).toHaveText([/bikes/]);
+  await expect(page.getByRole("listitem")).toHaveText([/4 of 5/, /bikes/]);
 
   await press(page, "Test questions", "link");
   await press(page, `Add ${markup}`);
@@ -117,7 +117,7 @@ test("C6 J1: runs by setting and by revision, one of them through a restart @lon
   await run();
 
   await open("/kbs/office/quality/runs");
-  await press(page, "New run");
+  await press(page, "Test the search");
   await page.reload();
   await tabTo(page.getByLabel("Mode"), "End");
   await tabTo(page.getByLabel("Label"));

@@ -11,6 +11,7 @@ export interface Assistant {
   greeting?: string;
   starterQuestions?: string[];
   research?: boolean;
+  answerLog?: string;
 }
 
 const historyTurns = 20;
@@ -21,12 +22,13 @@ export class ChatView {
   readonly input: HTMLTextAreaElement;
   private readonly log: HTMLElement;
   private turns: Turn[] = [];
-  private knowsRepeatFound = true;
+  private sendsNewFields = true;
   private running = new AbortController();
   private owner?: string;
   private assistant: Assistant = {};
   private readonly research = element("input", { type: "checkbox", role: "switch" });
   private readonly tooLong = element("p", { className: "too-long", role: "alert", hidden: true });
+  private readonly logNotice = element("p", { className: "log-notice", role: "note", hidden: true });
 
   constructor(
     private readonly context: Context,
@@ -68,7 +70,7 @@ export class ChatView {
       element("button", { className: "icon primary", ariaLabel: labels.send }, icon("send")),
     );
     this.log = element("div", { className: "scroll", role: "log", ariaLabel: labels.chat, tabIndex: 0 });
-    this.root = element("div", { className: "view chat" }, this.log, this.tooLong, form);
+    this.root = element("div", { className: "view chat" }, this.log, this.tooLong, form, this.logNotice);
     this.welcome();
   }
 
@@ -101,6 +103,16 @@ export class ChatView {
     this.assistant = assistant;
     this.research.defaultChecked = assistant.research ?? false;
     if (this.turns.length === 0) this.welcome();
+
+    const { logNamed, logAnonymous } = this.context.labels;
+    this.logNotice.hidden = !assistant.answerLog;
+    this.logNotice.textContent = assistant.answerLog === "ANSWER_LOG_NAMED" ? logNamed : logAnonymous;
+  }
+
+  /** Takes over a query of the search, which has no notice of the log. If there is a log, the user sends it. */
+  adopt(question: string): void {
+    if (this.assistant.answerLog) this.input.value = question;
+    else void this.ask(question);
   }
 
   offerResearch(): void {
@@ -116,6 +128,7 @@ export class ChatView {
     this.running = new AbortController();
     const { signal } = this.running;
     const turn = this.addTurn(question);
+    const announcedLog = this.assistant.answerLog ?? "ANSWER_LOG_OFF"; // the server logs no more than the notice says
     try {
       const scope = await this.context.scope();
       const history = this.turns
@@ -124,7 +137,8 @@ export class ChatView {
         .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
       // An untouched switch leaves the choice to the knowledge base's setting.
       const research = this.research.checked === this.research.defaultChecked ? undefined : this.research.checked;
-      const updates = { steps: true, progress: true, wait: true, repeatFound: this.knowsRepeatFound || undefined };
+      const newFields = this.sendsNewFields && { repeatFound: true, withAnswerToken: true, announcedLog };
+      const updates = { steps: true, progress: true, wait: true, ...newFields };
       const request = { ...scope, ...updates, question, history, research, timeZone: timeZone() };
       for await (const message of this.context.api.stream<AskResponse>("AskService/Ask", request, signal)) {
         turn.receive(message);
@@ -134,10 +148,11 @@ export class ChatView {
       if (signal.aborted) return turn.finish();
       turn.fail(error, () => void this.ask(question));
 
-      // During a rolling upgrade, a node of 0.7.0 rejects the field.
-      if (this.knowsRepeatFound && String(error).includes("repeatFound")) {
-        this.knowsRepeatFound = false;
+      // During a rolling upgrade, a node of 0.7.0 rejects the first of the new fields.
+      if (this.sendsNewFields && String(error).includes("repeatFound")) {
+        this.sendsNewFields = false;
         await this.ask(question);
+        this.sendsNewFields = true; // after the upgrade, a question without announcedLog could be logged unannounced
       }
     }
   }

@@ -108,7 +108,7 @@ export class Panel {
     if (scope?.research) chat.offerResearch();
     search.onAsk = (query) => {
       this.focus("chat");
-      void chat.ask(query);
+      void this.loadAssistant().then(() => chat.adopt(query));
     };
   }
 }

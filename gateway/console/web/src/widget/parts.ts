@@ -127,27 +127,59 @@ export function problem(labels: Labels, error: unknown, retry?: () => void): HTM
   return element("p", { className: "problem", role: "alert" }, text, retry && button("plain", retry, labels.retry));
 }
 
+/** What feedback needs of an answer. */
+interface RatedAnswer {
+  token?: string;
+  standaloneQuestion?: string;
+}
+
 /** Thumbs up and down, which go into the knowledge base's feedback. `hit` is what the verdict is about. */
-export function thumbs({ api, labels, scope }: Context, query: string, hit?: Hit): HTMLElement {
+export function thumbs(
+  { api, labels, scope }: Context,
+  query: string,
+  hit?: Hit,
+  answer: RatedAnswer = {},
+): HTMLElement {
   const status = element("span", { className: "note", role: "status" }, labels.rate);
   let sending = false;
-  const thumb = (name: "up" | "down", label: string, kind: string): HTMLButtonElement => {
-    const self = iconButton(name, label, async () => {
-      if (sending || self.ariaPressed === "true") return;
-      sending = true;
-      const about = hit?.document && { document: hit.document, chunk: hit.chunk ?? 0 };
-      const feedback = { kind: `FEEDBACK_KIND_${kind}`, query, ...about };
-      try {
-        await api.call("SearchService/GiveFeedback", { knowledgeBase: (await scope()).knowledgeBase, feedback });
-        for (const each of both) each.ariaPressed = String(each === self);
-        status.replaceChildren(labels.thanks);
-      } catch (error) {
-        status.replaceChildren(problem(labels, error));
-      }
-      sending = false;
+
+  async function send(request: object, onSent: () => void): Promise<void> {
+    if (sending) return;
+    sending = true;
+    try {
+      await api.call("SearchService/GiveFeedback", { knowledgeBase: (await scope()).knowledgeBase, ...request });
+      onSent();
+    } catch (error) {
+      status.replaceChildren(problem(labels, error));
+    }
+    sending = false;
+  }
+
+  function rate(thumb: HTMLElement, kind: string, asked: string): void {
+    if (thumb.ariaPressed === "true") return;
+    const about = hit?.document && { document: hit.document, chunk: hit.chunk ?? 0 };
+    const feedback = { kind: `FEEDBACK_KIND_${kind}`, query: asked, ...about };
+
+    // Under the same id, sharing adds the answer to this feedback instead of giving it twice.
+    const requestId = crypto.getRandomValues(new Uint32Array(4)).join("-");
+    const request = { feedback, requestId, answerToken: answer.token };
+    const share = (): Promise<void> =>
+      send({ ...request, shareAnswerToken: true }, () => {
+        status.replaceChildren(labels.shared);
+        thumb.focus();
+      });
+
+    void send(request, () => {
+      for (const each of [up, down]) each.ariaPressed = String(each === thumb);
+      status.replaceChildren(labels.thanks);
+      if (thumb === down && answer.token) status.append(" ", button("plain", share, labels.share));
     });
-    return Object.assign(self, { ariaPressed: "false" });
-  };
-  const both = [thumb("up", labels.helpful, "RIGHT"), thumb("down", labels.notHelpful, hit ? "WRONG" : "MISSING")];
-  return element("div", { className: "thumbs" }, ...both, status);
+  }
+
+  const up = iconButton("up", labels.helpful, () => rate(up, "RIGHT", query));
+  const down = iconButton("down", labels.notHelpful, () =>
+    rate(down, hit ? "WRONG" : "MISSING", answer.standaloneQuestion ?? query),
+  );
+  up.ariaPressed = down.ariaPressed = "false";
+  return element("div", { className: "thumbs" }, up, down, status);
 }

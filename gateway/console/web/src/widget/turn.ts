@@ -29,6 +29,7 @@ interface End {
   cutShort?: boolean;
   partial?: boolean;
   doubtful?: boolean;
+  standaloneQuestion?: string;
 }
 
 export interface AskResponse {
@@ -38,6 +39,7 @@ export interface AskResponse {
   found?: Found;
   statement?: Statement;
   end?: End;
+  answerToken?: string;
 }
 
 /** What is kept of a turn. It has only the hits that are shown, by their index. */
@@ -46,6 +48,7 @@ export interface Exchange {
   statements: Statement[];
   hits: Record<number, Hit>;
   end?: End;
+  token?: string;
 }
 
 /** The hits that stand in for an answer that cites none. */
@@ -77,7 +80,7 @@ export class Turn {
     return { ...this.exchange, hits: Object.fromEntries(shown.map((position) => [position - 1, this.hit(position)])) };
   }
 
-  receive({ queuePosition, queries, step, found, statement, end }: AskResponse): void {
+  receive({ queuePosition, queries, step, found, statement, end, answerToken }: AskResponse): void {
     const { labels } = this.context;
     if (queuePosition) {
       fill(this.footer, progress(`${labels.waiting} ${queuePosition}`));
@@ -99,6 +102,7 @@ export class Turn {
       this.renderStatements();
     } else if (end) {
       this.exchange.end = end;
+      this.exchange.token = answerToken;
       this.finish();
     }
   }
@@ -108,7 +112,7 @@ export class Turn {
     if (this.root.ariaBusy !== "true") return;
     this.root.ariaBusy = "false";
     const { labels } = this.context;
-    const { question, statements, end } = this.exchange;
+    const { question, statements, end, token } = this.exchange;
     const cited = citedHits(statements).map((position) => this.citedHit(position, citedTime(statements, position)));
     const isUncited = end?.outcome === "ANSWER_OUTCOME_UNCITED";
     const sources = isUncited ? closest.flatMap((position) => this.hit(position) ?? []) : cited;
@@ -117,7 +121,7 @@ export class Turn {
     // A page that has replaced the label keeps its own words.
     const written = labels.notFound === defaultLabels.notFound && end?.refusal;
     const refusal = written ? renderMarkdown(written) : element("p", { className: "prose" }, labels.notFound);
-    const actions = thumbs(this.context, question, cited[0]);
+    const actions = thumbs(this.context, question, cited[0], { token, standaloneQuestion: end?.standaloneQuestion });
     if (statements.length > 0) actions.prepend(this.copyButton());
     fill(
       this.footer,

@@ -7,11 +7,21 @@ import { count } from "../../ui/format";
 import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
+import { AnswerReview } from "./AnswerReview";
 
 const { getConversationSettings, updateConversationSettings } = ConversationService.method;
 
-/** Shows and changes how long users' conversations are kept. */
 export function Conversations(): ReactNode {
+  return (
+    <>
+      <ChatHistory />
+      <AnswerReview />
+    </>
+  );
+}
+
+/** Shows and changes how long users' conversations are kept. */
+function ChatHistory(): ReactNode {
   const read = useCallQuery(getConversationSettings, {});
   const { dialog, open } = useDialog();
   return (

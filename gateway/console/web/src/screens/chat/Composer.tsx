@@ -2,6 +2,7 @@ import { Button, Group } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 import { excessOf } from "../../text/question";
 import { useDraft } from "./draft";
+import { LogNotice } from "./LogNotice";
 import { QuestionField } from "./QuestionField";
 
 interface Props {
@@ -69,6 +70,7 @@ export function Composer(props: Props): ReactNode {
           {onAsk ? "Ask" : "Search"}
         </Button>
       </Group>
+      {onAsk && <LogNotice />}
     </form>
   );
 }

@@ -1,4 +1,5 @@
 import { Button, Checkbox, Group, Radio, Stack, Text, Textarea } from "@mantine/core";
+import { AnswerLog } from "@v1/config_pb";
 import { FeedbackKind, type Hit, SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
 import { useCallMutation } from "../../api/calls";
@@ -7,6 +8,7 @@ import { Dialog } from "../../ui/Dialog";
 import { count, kbOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { contributorOf } from "../ask/Feedback";
+import { useReviewSettings } from "./LogNotice";
 import { recallRating, rememberRating } from "./ratings";
 import type { Turn } from "./turn";
 
@@ -29,6 +31,11 @@ function recipientOf({ kb, turn: { hits, searched = [] }, cited }: Props): strin
   return kbOf(cited?.document ?? "") || kb || contributorOf(hits, searched) || kbOf(fallback ?? "");
 }
 
+/** A follow-up such as “And for interns?” would tell a reviewer nothing. */
+function reportedQuestion({ end, question }: Turn): string {
+  return end?.standaloneQuestion || question;
+}
+
 /** Rates an answer. A bad rating asks for the reason. */
 export function TurnFeedback(props: Props): ReactNode {
   const { turn, cited } = props;
@@ -43,13 +50,18 @@ export function TurnFeedback(props: Props): ReactNode {
 
   function send({ kind, comment, shares }: Reason): void {
     const place = cited?.document ? { document: cited.document, chunk: cited.chunk } : {};
-    const feedback = { ...place, query: turn.question, kind, comment };
+    const query = kind === FeedbackKind.RIGHT ? turn.question : reportedQuestion(turn);
+    const feedback = { ...place, query, kind, comment };
     const onSuccess = (): void => {
       setGiven(kind);
       rememberRating(turn, kind);
       setAsksReason(false);
     };
-    give.mutate({ knowledgeBase, feedback, shareAnswer: shares ? turn.saved : undefined }, { onSuccess });
+
+    // A saved answer is shared without a copy, so that deleting the conversation takes it back.
+    const { saved, answerToken } = turn;
+    const sharing = shares ? { shareAnswer: saved, shareAnswerToken: !saved } : {};
+    give.mutate({ knowledgeBase, feedback, answerToken, ...sharing }, { onSuccess });
   }
 
   function close(): void {
@@ -66,7 +78,7 @@ export function TurnFeedback(props: Props): ReactNode {
       />
       <Choice label="Not helpful" pressed={isUnhelpful} onChoose={() => setAsksReason(true)} />
       {asksReason ? (
-        <ReasonDialog kb={knowledgeBase} canShare={Boolean(turn.saved)} change={give} onSend={send} onClose={close} />
+        <ReasonDialog kb={knowledgeBase} turn={turn} change={give} onSend={send} onClose={close} />
       ) : (
         <ErrorAlert error={give.error} />
       )}
@@ -97,17 +109,18 @@ interface Reason {
 
 interface DialogProps {
   kb: string;
-  canShare: boolean;
+  turn: Turn;
   change: { isPending: boolean; error: unknown };
   onSend(reason: Reason): void;
   onClose(): void;
 }
 
-function ReasonDialog({ kb, canShare, change, onSend, onClose }: DialogProps): ReactNode {
+function ReasonDialog({ kb, turn, change, onSend, onClose }: DialogProps): ReactNode {
   const [kind, setKind] = useState("");
   const [comment, setComment] = useState("");
   const [shares, setShares] = useState(false);
   const excess = excessOf(comment.trim(), maxCommentBytes);
+  const isLogAnonymous = useReviewSettings()?.answerLog === AnswerLog.ANONYMOUS;
 
   return (
     <Dialog
@@ -133,16 +146,18 @@ function ReasonDialog({ kb, canShare, change, onSend, onClose }: DialogProps): R
         error={excess > 0 && `This text is ${count(excess, "character")} too long.`}
         onChange={(event) => setComment(event.target.value)}
       />
-      {canShare && (
+      {(turn.saved || turn.answerToken) && (
         <Checkbox
           label="Share this answer"
-          description="Only editors who may read all of its sources see it. Deleting the conversation takes it back."
+          description={`Only editors who may read all of its sources see it. ${turn.saved ? "Deleting the conversation takes it back." : ""}`}
           checked={shares}
           onChange={(event) => setShares(event.target.checked)}
         />
       )}
       <Text size="sm" c="dimmed" className="written">
         The editors of “{kb}” see this feedback, your question and who you are.
+        {reportedQuestion(turn) !== turn.question && ` They get the question as “${reportedQuestion(turn)}”`}
+        {isLogAnonymous && " They can also find its answer in the anonymous log."}
       </Text>
     </Dialog>
   );

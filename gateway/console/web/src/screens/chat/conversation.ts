@@ -4,6 +4,7 @@ import { session } from "../../api/session";
 import { Value } from "../../api/value";
 import { answerText, timeZone } from "../../text/answer";
 import { keepUntilAnswered } from "./draft";
+import { announcedLog } from "./LogNotice";
 import { type AskRequest, fromSaved, RunningTurn, type Turn } from "./turn";
 
 /** The fields of an AskRequest that say where and how to answer. */
@@ -64,10 +65,11 @@ export class Conversation {
     if (previous?.error && previous.question === question) turn.firstAttemptId = firstSavedId(previous);
     this.turns.set([...earlier, turn]);
 
+    const review = { announcedLog: announcedLog.get(), withAnswerToken: true };
     const getRequest = async (signal: AbortSignal): Promise<AskRequest> => {
       const options = await getOptions(signal);
       const memory = options.conversationId ? { background: true, replaceTurnId } : { history };
-      return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
+      return { ...options, ...memory, ...review, question, wait: true, timeZone: timeZone() };
     };
     const restorable = discarded.filter((each) => each.saved || !isFailure(each));
     await keepUntilAnswered(

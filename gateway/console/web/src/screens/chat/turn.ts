@@ -34,6 +34,8 @@ export interface Turn {
   /** Set while the question is queued behind other answers. */
   queuePosition?: number;
   end?: AnswerEnd;
+  /** Lets feedback name the sources of the answer, or share it. */
+  answerToken?: string;
   error?: unknown;
   streaming: boolean;
   /** The turn was read from the server, which does not say what it is doing. */
@@ -111,7 +113,7 @@ export class RunningTurn {
 
     const updates = { progress: true, repeatFound: true };
     const messages = api(AskService).ask({ ...request, ...updates }, { signal: this.connection.signal });
-    for await (const { item, queries, queuePosition, turnId } of messages) {
+    for await (const { item, queries, queuePosition, turnId, answerToken } of messages) {
       if (this.awaitsId) {
         this.awaitsId = false;
         if (turnId) this.update({ saved: { conversationId, turnId } });
@@ -124,7 +126,7 @@ export class RunningTurn {
       if (item.case === "step") this.update({ steps: [...this.turn.steps, item.value] });
       if (item.case === "found") this.update({ hits: item.value.hits, searched: item.value.knowledgeBases });
       if (item.case === "statement") this.update({ statements: [...this.turn.statements, item.value] });
-      if (item.case === "end") this.update({ end: item.value });
+      if (item.case === "end") this.update({ end: item.value, answerToken });
     }
   }
 

@@ -8,8 +8,14 @@ import { useDialog } from "../../ui/forms";
 import { upload } from "../documents/upload";
 import { SyncNotice } from "./SyncNotice";
 
+interface Props {
+  kb: string;
+  document: Document;
+  onReplaced?(): void;
+}
+
 /** Uploads a file as the next version of a document. Closing the dialog stops the upload. */
-export function ReplaceDialog({ kb, document }: { kb: string; document: Document }): ReactNode {
+export function ReplaceDialog({ kb, document, onReplaced }: Props): ReactNode {
   const { close } = useDialog();
   const { current: closed } = useRef(new AbortController());
   useEffect(() => () => closed.abort(), [closed]);
@@ -25,6 +31,7 @@ export function ReplaceDialog({ kb, document }: { kb: string; document: Document
         throw new Error("The document already has this content.");
       }
     },
+    onSuccess: onReplaced,
     onSettled: () => void invalidate(DocumentService.method.getDocument),
   });
 

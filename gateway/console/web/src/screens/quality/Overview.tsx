@@ -12,7 +12,7 @@ import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { StateBadge } from "../../ui/StateBadge";
 import { useUrlParams } from "../../ui/urlParams";
 import { Figures, Numbers, percent, TextLink } from "./parts";
-import { meanRating } from "./Ratings";
+import { meanRating, Ratings } from "./Ratings";
 
 const periods = [
   { value: "", label: "Last 48 hours" },
@@ -44,6 +44,7 @@ export function Overview({ kb }: { kb: string }): ReactNode {
         <>
           <Section title="Search activity" actions={actions}>
             <UsageCharts kb={kb} counts={daily ? days : hours} daily={daily} ratings={ratings} />
+            <Ratings ratings={ratings} />
           </Section>
           <div className="quality-pair">
             <Content kb={kb} states={states} />

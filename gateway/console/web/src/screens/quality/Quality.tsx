@@ -1,29 +1,33 @@
-import { Stack } from "@mantine/core";
+import { Stack, Text } from "@mantine/core";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
 import { useCaller, useHasRole } from "../../api/caller";
+import { count } from "../../ui/format";
 import { KbPage } from "../../ui/KbPage";
 import { Spinner } from "../../ui/QueryResult";
 import { TabLinks } from "../../ui/TabLinks";
-import { VerifiedAnswers } from "../verified/VerifiedAnswers";
-import { FeedbackList } from "./FeedbackList";
+import { reviewReason } from "../verified/state";
+import { useVerifiedAnswers, VerifiedAnswers } from "../verified/VerifiedAnswers";
+import { Inbox } from "./inbox/Inbox";
 import { Overview } from "./Overview";
+import { TextLink } from "./parts";
 import { Questions } from "./Questions";
 import { Runs } from "./Runs";
 import { TopQueries } from "./TopQueries";
-import { Unanswered } from "./Unanswered";
 import "./quality.css";
 
 const parts = [
   { id: "", label: "Overview", Part: Overview },
+  { id: "inbox", label: "Inbox", Part: Inbox },
   { id: "queries", label: "Top queries", Part: TopQueries },
-  { id: "feedback", label: "Feedback", Part: FeedbackList },
-  { id: "unanswered", label: "Unanswered", Part: Unanswered },
   { id: "questions", label: "Test questions", Part: Questions },
   { id: "runs", label: "Test runs", Part: Runs },
   { id: "verified", label: "Verified answers", Part: VerifiedAnswers },
 ];
+
+/** Bookmarks of the tabs that the inbox has replaced. */
+const formerTabs = ["feedback", "unanswered"];
 
 export default function Quality({ kb, tab = "" }: { kb: string; tab?: string }): ReactNode {
   return <KbPage kb={kb}>{(base) => <Parts kb={kb} base={base} tab={tab} />}</KbPage>;
@@ -36,14 +40,27 @@ function Parts({ kb, base, tab }: { kb: string; base: KnowledgeBase; tab: string
   const home = `/kbs/${kb}/quality`;
   const shown = parts.find(({ id }) => id === tab && (editor || !id));
   if (!shown) {
-    return caller ? <Redirect to={home} replace /> : <Spinner />;
+    return caller ? <Redirect to={editor && formerTabs.includes(tab) ? `${home}/inbox` : home} replace /> : <Spinner />;
   }
   return (
     <Stack className="quality" gap="lg">
       {editor && (
         <TabLinks label="Quality" tabs={parts.map(({ id, label }) => ({ label, to: id ? `${home}/${id}` : home }))} />
       )}
-      <shown.Part kb={kb} />
+      {editor && tab !== "verified" && <DueAnswers kb={kb} />}
+      <shown.Part kb={kb} base={base} />
     </Stack>
+  );
+}
+
+function DueAnswers({ kb }: { kb: string }): ReactNode {
+  const due = useVerifiedAnswers(kb).data?.filter(({ verification }) => reviewReason(verification)).length;
+  if (!due) return null;
+  return (
+    <Text size="sm">
+      <TextLink to={`/kbs/${kb}/quality/verified`}>
+        {count(due, "verified answer needs", "verified answers need")} a review
+      </TextLink>
+    </Text>
   );
 }

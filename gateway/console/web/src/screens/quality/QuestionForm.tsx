@@ -47,7 +47,7 @@ export function QuestionForm({ kb, question, query, onClose }: Props): ReactNode
       <TextInput
         name="phrase"
         label="Expected phrase"
-        description="A hit counts only if it contains this phrase. Useful for long documents."
+        description="A hit or an answer counts only if it contains this phrase."
         maxLength={512}
         defaultValue={question?.phrase}
       />

@@ -25,8 +25,8 @@ export function Questions({ kb }: { kb: string }): ReactNode {
         New question
       </Button>
       {questions.length > 0 && (
-        <Button component={Link} to={`/kbs/${kb}/quality/runs?new=run`}>
-          Run evaluation
+        <Button component={Link} to={`/kbs/${kb}/quality/runs`}>
+          Run the tests
         </Button>
       )}
     </>

@@ -1,7 +1,5 @@
 import { Group, Paper, Progress, Text } from "@mantine/core";
-import { QualityService } from "@v1/quality_pb";
 import type { ReactNode } from "react";
-import { useCallQuery } from "../../api/calls";
 import { count } from "../../ui/format";
 
 const total = (ratings: number[]): number => ratings.reduce((sum, n) => sum + n, 0);
@@ -16,8 +14,7 @@ export function ratingColour(rating: number): string {
 }
 
 /** Shows the distribution of ratings, if there are any. */
-export function Ratings({ kb }: { kb: string }): ReactNode {
-  const ratings = useCallQuery(QualityService.method.getAnalytics, { knowledgeBase: kb }).data?.ratings ?? [];
+export function Ratings({ ratings }: { ratings: number[] }): ReactNode {
   const all = total(ratings);
   if (!all) {
     return null;

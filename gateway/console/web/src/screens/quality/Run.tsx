@@ -6,6 +6,7 @@ import { count } from "../../ui/format";
 import { Section } from "../../ui/Page";
 import { ErrorAlert, QueryResult } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
+import { AnswerResults } from "./AnswerResults";
 import { AskLink, Figures, Numbers, percent } from "./parts";
 import { settingOf } from "./setting";
 
@@ -22,11 +23,13 @@ interface QuestionProps {
   questions: TestQuestion[];
 }
 
-/** Compares a run, question by question, with the previous run or the one in the URL. */
+/** Compares a run, question by question, with the previous run of its kind or the one in the URL. */
 export function Run({ kb, number, runs, questions }: QuestionProps & { number: number; runs: TestRun[] }): ReactNode {
   const [address, change] = useUrlParams();
-  const others = runs.filter((run) => run.number !== number);
-  const other = others.find((run) => run.number === Number(address.get("with") ?? number - 1))?.number;
+  const testsAnswers = runs.some((run) => run.number === number && run.answers);
+  const others = runs.filter((run) => run.number !== number && Boolean(run.answers) === testsAnswers);
+  const previous = others.find((run) => run.number < number)?.number;
+  const other = others.find((run) => run.number === Number(address.get("with") ?? previous))?.number;
   const read = useCallQuery(QualityService.method.getTestRun, { knowledgeBase: kb, number });
   const beside = useCallQuery(
     QualityService.method.getTestRun,
@@ -59,16 +62,22 @@ export function Run({ kb, number, runs, questions }: QuestionProps & { number: n
         run && (
           <Section title={titleOf(run)} about={`Revision ${run.revision} · ${settingOf(run)}`} actions={actions}>
             <ComparisonWarnings run={run} other={beside.data?.run} />
-            <Figures
-              of={{
-                "Hit rate": percent(run.hitRate),
-                "Hit rate at rank 1": percent(run.firstHitRate),
-                "Mean rank": meanRank(run),
-                "Mean reciprocal rank": run.meanReciprocalRank.toFixed(2),
-              }}
-            />
             <ErrorAlert error={beside.error} />
-            <Ranks kb={kb} questions={questions} run={run} other={beside.data?.run} />
+            {run.answers ? (
+              <AnswerResults kb={kb} questions={questions} run={run} other={beside.data?.run} />
+            ) : (
+              <>
+                <Figures
+                  of={{
+                    "Hit rate": percent(run.hitRate),
+                    "Hit rate at rank 1": percent(run.firstHitRate),
+                    "Mean rank": meanRank(run),
+                    "Mean reciprocal rank": run.meanReciprocalRank.toFixed(2),
+                  }}
+                />
+                <Ranks kb={kb} questions={questions} run={run} other={beside.data?.run} />
+              </>
+            )}
           </Section>
         )
       }

@@ -4,18 +4,18 @@ import { QualityService } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { useCallMutation } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
+import { defaultLabel, useSearchDefaults, withDefault } from "../../ui/defaults";
 import { modeNames } from "./setting";
 
-const unset = { value: "", label: "Default" };
-const modes = [unset, ...[...modeNames].map(([mode, label]) => ({ value: String(mode), label }))];
+const modes = [...modeNames].map(([mode, label]) => ({ value: String(mode), label }));
 const fusions = [
-  unset,
   { value: String(Fusion.CONVEX), label: "Weighted score" },
   { value: String(Fusion.RECIPROCAL_RANK), label: "Reciprocal rank" },
 ];
 
 export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): void }): ReactNode {
   const create = useCallMutation(QualityService.method.createTestRun, QualityService.method.listTestRuns);
+  const defaults = useSearchDefaults(kb);
   const start = (form: FormData): void => {
     const number = (name: string): number | undefined => (form.get(name) ? Number(form.get(name)) : undefined);
     const retrieval = {
@@ -33,11 +33,18 @@ export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): v
     <Dialog title="Run the test questions" action="Run" change={create} onSubmit={start} onClose={() => onClose()}>
       <TextInput name="label" label="Label" placeholder="What this run tests" maxLength={100} data-autofocus />
       <Group grow>
-        <NativeSelect name="mode" label="Mode" data={modes} />
-        <TextInput name="hits" label="Max hits" type="number" min={1} max={100} placeholder="Default" />
+        <NativeSelect name="mode" label="Mode" data={withDefault(modes, defaults?.mode)} />
+        <TextInput
+          name="hits"
+          label="Max hits"
+          type="number"
+          min={1}
+          max={100}
+          placeholder={defaultLabel(defaults?.topN)}
+        />
       </Group>
       <Group grow>
-        <NativeSelect name="fusion" label="Fusion" data={fusions} />
+        <NativeSelect name="fusion" label="Fusion" data={withDefault(fusions, defaults?.fusion)} />
         <TextInput
           name="weight"
           label="Keyword weight"
@@ -45,7 +52,7 @@ export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): v
           min={0}
           max={1}
           step="any"
-          placeholder="Default"
+          placeholder={defaultLabel(defaults?.keywordWeight)}
         />
       </Group>
       <Text size="xs" c="dimmed">

@@ -2,12 +2,15 @@ import { Anchor, Badge, Button, Group, NativeSelect, Text } from "@mantine/core"
 import { type ListTestQuestionsResponse, QualityService, type TestRun } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
+import { useCaller } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
 import { Section } from "../../ui/Page";
 import { maxSeries, Plot, type Series } from "../../ui/Plot";
 import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { RelativeTime } from "../../ui/RelativeTime";
 import { useUrlParams } from "../../ui/urlParams";
+import { Verdict } from "./AnswerResults";
+import { AnswerRunForm } from "./AnswerRunForm";
 import { Numbers, percent, TextLink } from "./parts";
 import { meanRank, Run, titleOf } from "./Run";
 import { RunForm } from "./RunForm";
@@ -20,6 +23,7 @@ export function Runs({ kb }: { kb: string }): ReactNode {
   const set = useCallQuery(QualityService.method.listTestQuestions, { knowledgeBase: kb });
   const [address, change] = useUrlParams();
   const number = Number(/^\d{1,9}$/.exec(address.get("run") ?? ""));
+  const close = (run?: number): void => change({ new: "", run }, { replace: true });
   return (
     <>
       <QueryResult of={read}>
@@ -29,18 +33,60 @@ export function Runs({ kb }: { kb: string }): ReactNode {
               number ? (
                 <Run kb={kb} number={number} runs={runs} questions={now.questions} />
               ) : (
-                <AllRuns kb={kb} runs={runs} set={now} />
+                <>
+                  <AnswerRuns kb={kb} runs={runs.filter((run) => run.answers)} set={now} />
+                  <SearchRuns kb={kb} runs={runs.filter((run) => !run.answers)} set={now} />
+                </>
               )
             }
           </QueryResult>
         )}
       </QueryResult>
-      {address.has("new") && <RunForm kb={kb} onClose={(run) => change({ new: "", run }, { replace: true })} />}
+      {address.get("new") === "run" && <RunForm kb={kb} onClose={close} />}
+      {address.get("new") === "answers" && set.data && (
+        <AnswerRunForm kb={kb} questionCount={set.data.questions.length} onClose={close} />
+      )}
     </>
   );
 }
 
-function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTestQuestionsResponse }): ReactNode {
+interface ListProps {
+  kb: string;
+  runs: TestRun[];
+  set: ListTestQuestionsResponse;
+}
+
+/** These runs show no hit rate, which can be perfect while every answer is wrong. */
+function AnswerRuns({ kb, runs, set }: ListProps): ReactNode {
+  const [, change] = useUrlParams();
+  const canRun = useCaller()?.answersConfigured && set.questions.length > 0;
+  if (!canRun && runs.length === 0) return null;
+
+  const share = (met = 0, expected = 0): string => (expected ? `${met} of ${expected}` : "–");
+  const body = runs.map((run) => [
+    <div key="run" className="written">
+      <RunLink kb={kb} run={run} />
+      <Text size="sm" c="dimmed">
+        {run.retrieval?.research && "Research mode · "}
+        <RelativeTime time={run.createTime} />
+      </Text>
+    </div>,
+    share(run.answers?.phrasesPresent, run.answers?.phrasesExpected),
+    share(run.answers?.documentsCited, run.answers?.documentsExpected),
+    <Verdict key="verdict" score={run.answers} />,
+  ]);
+  return (
+    <Section
+      title="Answer tests"
+      about="Whether the LLM's answers have the expected phrase, and cite the expected document."
+      actions={canRun && <Button onClick={() => change({ new: "answers" })}>Test the answers</Button>}
+    >
+      {runs.length > 0 && <Numbers head={["Run", "Phrase", "Document", "Result"]} body={body} />}
+    </Section>
+  );
+}
+
+function SearchRuns({ kb, runs, set }: ListProps): ReactNode {
   const [address, change] = useUrlParams();
   const named = runs.map((run) => ({ ...run, setting: settingOf(run, runs) }));
   const filters = (["revision", "setting"] as const).map((name) => {
@@ -50,9 +96,9 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
   const shown = named.filter((run) => filters.every(({ name, value }) => !value || String(run[name]) === value));
   return (
     <Section
-      title="Test runs"
+      title="Search tests"
       about={`How often the expected result is retrieved, and at which rank. Current revision: ${set.revision}.`}
-      actions={set.questions.length > 0 && <Button onClick={() => change({ new: "run" })}>New run</Button>}
+      actions={set.questions.length > 0 && <Button onClick={() => change({ new: "run" })}>Test the search</Button>}
     >
       {runs.length > 1 && (
         <Group gap="xs">
@@ -74,7 +120,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
           <RunTable kb={kb} runs={shown} />
         </>
       ) : (
-        <EmptyState title={runs.length ? "No runs match these filters" : "No runs yet"}>
+        <EmptyState title={runs.length ? "No runs match these filters" : "No search tests yet"}>
           Run the <TextLink to={`/kbs/${kb}/quality/questions`}>test questions</TextLink> before and after a change.
         </EmptyState>
       )}
@@ -114,9 +160,7 @@ function Trends({ runs }: { runs: NamedRun[] }): ReactNode {
 function RunTable({ kb, runs }: { kb: string; runs: NamedRun[] }): ReactNode {
   const body = runs.map((run) => [
     <div key={run.number} className="written">
-      <Anchor component={Link} to={`/kbs/${kb}/quality/runs?run=${run.number}`} size="sm" fw={600}>
-        {titleOf(run)}
-      </Anchor>
+      <RunLink kb={kb} run={run} />
       <Text size="sm" c="dimmed">
         {run.setting} · <RelativeTime time={run.createTime} />
       </Text>
@@ -131,4 +175,12 @@ function RunTable({ kb, runs }: { kb: string; runs: NamedRun[] }): ReactNode {
     meanRank(run),
   ]);
   return <Numbers head={["Run", "Revision", "Hit rate", "Mean rank"]} body={body} />;
+}
+
+function RunLink({ kb, run }: { kb: string; run: TestRun }): ReactNode {
+  return (
+    <Anchor component={Link} to={`/kbs/${kb}/quality/runs?run=${run.number}`} size="sm" fw={600}>
+      {titleOf(run)}
+    </Anchor>
+  );
 }

@@ -1,7 +1,9 @@
 import { Anchor, Group, Paper, Table, Text } from "@mantine/core";
-import type { ReactNode } from "react";
+import { type ReactNode, useLayoutEffect, useRef } from "react";
 import { Link } from "wouter";
+import { renderExcerpt } from "../../text/excerpt";
 import { buildQuery } from "../../ui/urlParams";
+import "../../text/prose.css";
 
 export function percent(share: number): string {
   return share.toLocaleString("en", { style: "percent", maximumFractionDigits: 1 });
@@ -82,4 +84,15 @@ export function TextLink({ to, children }: { to: string; children: ReactNode }):
       {children}
     </Anchor>
   );
+}
+
+/** Quotes an answer or a passage. Its headings become bold text, because they are not those of the page. */
+export function Prose({ text, mediaType = "text/markdown" }: { text: string; mediaType?: string }): ReactNode {
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    const prose = renderExcerpt(text, "", "", mediaType);
+    for (const heading of prose.querySelectorAll("h1, h2, h3, h4, h5, h6")) heading.role = "presentation";
+    box.current?.replaceChildren(prose);
+  }, [text, mediaType]);
+  return <div ref={box} className="quality-quote" />;
 }

@@ -1,0 +1,32 @@
+import { Text } from "@mantine/core";
+import { AnswerLog } from "@v1/config_pb";
+import { QualityService, type ReviewSettings } from "@v1/quality_pb";
+import { type ReactNode, useEffect } from "react";
+import { useCallQuery } from "../../api/calls";
+import { Value } from "../../api/value";
+import { count } from "../../ui/format";
+
+/** What the page says about the answer log now. Each question sends it along, and the server logs no more than that. */
+export const announcedLog = new Value(AnswerLog.OFF);
+
+export function useReviewSettings(): ReviewSettings | undefined {
+  const options = { staleTime: 60_000, refetchOnWindowFocus: true };
+  return useCallQuery(QualityService.method.getReviewSettings, {}, options).data?.settings;
+}
+
+/** Tells users, before they ask, that their questions are logged. */
+export function LogNotice(): ReactNode {
+  const { answerLog = AnswerLog.OFF, retentionDays = 0 } = useReviewSettings() ?? {};
+  useEffect(() => {
+    announcedLog.set(answerLog);
+    return () => announcedLog.set(AnswerLog.OFF);
+  }, [answerLog]);
+
+  if (answerLog === AnswerLog.OFF) return null;
+  return (
+    <Text size="xs" c="dimmed" w="100%" role="note">
+      Editors can read your questions and the answers for {count(retentionDays, "day")},{" "}
+      {answerLog === AnswerLog.NAMED ? "with" : "without"} your name.
+    </Text>
+  );
+}

@@ -1,0 +1,51 @@
+import { type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
+import { Badge } from "@mantine/core";
+import { AnswerOutcome } from "@v1/ask_pb";
+import { type ReviewItem, ReviewState } from "@v1/quality_pb";
+import { type Feedback, FeedbackKind } from "@v1/search_pb";
+import type { ReactNode } from "react";
+import { count } from "../../../ui/format";
+import { RelativeTime } from "../../../ui/RelativeTime";
+import { ratingColour } from "../Ratings";
+
+const secondsPerDay = 86_400;
+const day = new Intl.DateTimeFormat("en", { day: "numeric", month: "short", timeZone: "UTC" });
+
+const kinds = new Map([
+  [FeedbackKind.RIGHT, "Helpful"],
+  [FeedbackKind.WRONG, "Wrong"],
+  [FeedbackKind.MISSING, "Missing"],
+]);
+
+export function titleOf({ question }: ReviewItem): string {
+  return question || "Feedback without a question";
+}
+
+/** Says how often a question came up, and when. */
+export function ItemFacts({ item }: { item: ReviewItem }): ReactNode {
+  const { state, feedbackCount, unansweredCount, user, lastTime } = item;
+  return (
+    <>
+      {state === ReviewState.LOGGED && `${user || "Anonymous"} · `}
+      {feedbackCount > 0 && `${count(feedbackCount, state === ReviewState.HELPFUL ? "rating" : "report")} · `}
+      {unansweredCount > 0 && `Unanswered ${count(unansweredCount, "time")} · `}
+      {lastTime && <When time={lastTime} />}
+    </>
+  );
+}
+
+/** An anonymous question has only its day. */
+function When({ time }: { time: Timestamp }): ReactNode {
+  const isDay = time.nanos === 0 && Number(time.seconds) % secondsPerDay === 0;
+  return isDay ? day.format(timestampDate(time)) : <RelativeTime time={time} />;
+}
+
+export function FeedbackBadge({ feedback: { kind, rating } }: { feedback: Feedback }): ReactNode {
+  return <Badge color={ratingColour(rating)}>{kinds.get(kind) ?? `${rating} of 5`}</Badge>;
+}
+
+export function ItemBadge({ item: { feedback, outcome } }: { item: ReviewItem }): ReactNode {
+  if (feedback[0]) return <FeedbackBadge feedback={feedback[0]} />;
+  if (outcome === AnswerOutcome.ANSWERED) return <Badge color="gray">Answered</Badge>;
+  return <Badge color="yellow">{outcome === AnswerOutcome.UNCITED ? "No source" : "No answer"}</Badge>;
+}
