@@ -16,7 +16,6 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/tenantgrain"
-	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
@@ -100,7 +99,7 @@ func (r replayer) replayTenant(ctx context.Context) error {
 	if _, err := r.eachMissed(ctx, id, func(_ time.Time, e kb.Event) { missed = append(missed, e) }); err != nil {
 		return err
 	}
-	err = errors.Join(r.replayContent(ctx, present, missed), r.eraseConversations(ctx))
+	err = errors.Join(r.replayContent(ctx, present, missed), r.eraseConversations(ctx), r.eraseAnswerLog(ctx, missed))
 	for _, e := range present.MissedRevocations(newer, missed) { // last, because a suspended tenant refuses writes
 		r.revoke(ctx, e)
 	}
@@ -169,6 +168,9 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 		call.Operation = &nodev1.TenantCall_UpdateSignInPolicy{
 			UpdateSignInPolicy: &granaryv1.SignInPolicy{RequireSecondFactor: e.RequireSecondFactor},
 		}
+	case *tenant.ReviewSettingsSet:
+		r.repeat(tenant.ReviewSettingsName, func() error { return r.narrowReview(ctx, e.ReviewSettings) })
+		return
 	case *tenant.WebhookRemoved:
 		item = "webhooks/" + e.ID
 		call.Operation = &nodev1.TenantCall_DeleteWebhook{
@@ -244,10 +246,6 @@ func (r replayer) removeMember(ctx context.Context, e *tenant.MemberRemoved, rem
 
 	_, err := r.askTenant(ctx, "", removal)
 	return err
-}
-
-func (r replayer) answerLog() answerlog.Store {
-	return answerlog.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
 }
 
 func (r replayer) eraseConversations(ctx context.Context) error {

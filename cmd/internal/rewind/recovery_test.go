@@ -48,6 +48,9 @@ func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (
 	switch {
 	case tenant == s.down:
 		return nil, storeapi.ErrUnavailable
+	case call.GetGetReviewSettings() != nil:
+		settings := &granaryv1.ReviewSettings{AnswerLog: granaryv1.AnswerLog_ANSWER_LOG_ANONYMOUS}
+		return &nodev1.TenantReply{Result: &nodev1.TenantReply_ReviewSettings{ReviewSettings: settings}}, nil
 	case call.GetListRoles() != nil: // everybody is an editor
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: &granaryv1.ListRoleBindingsResponse{
 			Bindings: []*granaryv1.RoleBinding{{Grant: &granaryv1.AccessGrant{Role: "editor"}}}}}}, nil
@@ -151,5 +154,18 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	want := []Loss{{"acme", "", 3, 15}, {"acme", "handbook", 2, 3}, {"birch", "", 1, 1}}
 	if err != nil || !slices.Equal(report.Losses, want) || report.Reapplied != 11 || db.accesses != 3 {
 		t.Errorf("%+v, %d audit records, %v; want the losses %v", report, db.accesses, err, want)
+	}
+}
+
+func TestARecoveryTurnsTheAnswerLogOffAgainButNeverOn_L10(t *testing.T) {
+	for log, want := range map[tenant.AnswerLog]int{tenant.AnswerLogOff: 1, tenant.AnswerLogNamed: 0} {
+		db := &standby{}
+		r := &Recovery{env: Env{Tenants: db}}
+		lost := &tenant.ReviewSettingsSet{ReviewSettings: tenant.ReviewSettings{Log: log}}
+
+		_, err := r.reapply(t.Context(), change{tenant: "acme", event: lost})
+		if err != nil || len(db.changes) != want || subjectOf(lost) == "" {
+			t.Errorf("for log %d, re-applied %q: %v", log, db.changes, err)
+		}
 	}
 }

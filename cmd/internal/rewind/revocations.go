@@ -58,6 +58,8 @@ func subjectOf(event kb.Event) string {
 		return fmt.Sprintf("%s of member %s at %d", e.Event.Kind, e.ID, e.Event.Time.UnixNano())
 	case *tenant.SignInPolicySet:
 		return "sign-in policy"
+	case *tenant.ReviewSettingsSet:
+		return "review settings"
 	case *tenant.RoleBound:
 		return bindingSubject(e.Binding)
 	case *tenant.RoleUnbound:
@@ -131,6 +133,8 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 		call.Operation = &nodev1.TenantCall_DeleteLlm{DeleteLlm: &granaryv1.DeleteLlmRequest{}}
 	case *tenant.IdentityProviderSet, *tenant.IdentityProviderRemoved: // both end the previous provider's tokens
 		call = tenantgrain.RepeatProviderChange(e)
+	case *tenant.ReviewSettingsSet:
+		return r.narrowReview(ctx, c.tenant, e.ReviewSettings)
 	case *tenant.Suspended:
 		return true, r.suspend(ctx, c.tenant, e.Reason)
 	case *tenant.DeleteRequested:
@@ -139,6 +143,21 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 		return false, nil
 	}
 	_, err := r.ask(ctx, c.tenant, call)
+	return true, err
+}
+
+// narrowReview repeats what lost settings took away. The entries of the answer log that they reject stay hidden until
+// they expire, or until the next change of the settings erases them.
+func (r *Recovery) narrowReview(ctx context.Context, tenantID string, lost tenant.ReviewSettings) (bool, error) {
+	get := &nodev1.TenantCall_GetReviewSettings{GetReviewSettings: &granaryv1.GetReviewSettingsRequest{}}
+	reply, err := r.ask(ctx, tenantID, &nodev1.TenantCall{Operation: get})
+	narrowed, changed := tenantgrain.ReviewSettingsOf(reply.GetReviewSettings()).NarrowTo(lost)
+	if err != nil || !changed {
+		return false, err
+	}
+
+	update := &nodev1.TenantCall_UpdateReviewSettings{UpdateReviewSettings: tenantgrain.ReviewSettingsProto(narrowed)}
+	_, err = r.ask(ctx, tenantID, &nodev1.TenantCall{Operation: update})
 	return true, err
 }
 

@@ -156,11 +156,12 @@ func (s answers) keepRecord(ctx context.Context, id string, kind answerlog.Kind,
 	r.ErasedWith = append(slices.Clone(r.ErasedWith), rpc.KnowledgeBasesPrefix+id)
 
 	settings, err := s.ReadReviewSettings(ctx)
-	if err != nil || !review.Keeps(settings, key) {
+	policy := review.PolicyOf(settings)
+	if err != nil || !policy.Keeps(key) {
 		return err
 	}
 	log := answerlog.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
-	if err := log.Put(ctx, key, r, review.Retention(settings)); err != nil {
+	if err := log.Put(ctx, key, r, policy.Retention()); err != nil {
 		return err
 	}
 
@@ -186,7 +187,7 @@ func (s answers) isStillValid(
 	}
 
 	now, err := s.ReadReviewSettings(ctx)
-	if err != nil || !review.Keeps(now, key) || now.GetRetentionDays() < before.GetRetentionDays() {
+	if err != nil || !review.PolicyOf(now).Keeps(key) || now.GetRetentionDays() < before.GetRetentionDays() {
 		return false, err
 	}
 	return ForSearch(s).NewSourceReader().MayRead(ctx, r)

@@ -73,7 +73,7 @@ func (r *reviewer) listKeys(ctx context.Context, kind answerlog.Kind) ([]answerl
 	}
 
 	keys, err := r.answerLog(ctx).List(ctx, r.knowledgeBase, kind)
-	return slices.DeleteFunc(keys, func(k answerlog.Key) bool { return !Keeps(r.settings, k) }), err
+	return slices.DeleteFunc(keys, func(k answerlog.Key) bool { return !PolicyOf(r.settings).Keeps(k) }), err
 }
 
 // readableRecords returns the records of some feedback that the reviewer may read, by the feedback's id.

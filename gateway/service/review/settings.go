@@ -2,7 +2,6 @@ package review
 
 import (
 	"context"
-	"time"
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
@@ -11,22 +10,13 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Retention returns how long answers are kept for review.
-func Retention(s *v1.ReviewSettings) time.Duration {
-	return time.Duration(s.GetRetentionDays()) * 24 * time.Hour
-}
-
-// Keeps reports whether some settings allow an entry to exist.
-func Keeps(s *v1.ReviewSettings, key answerlog.Key) bool {
-	switch {
-	case time.Since(key.Time()) >= Retention(s):
-		return false
-	case key.Kind() == answerlog.Attached:
-		return true
-	case key.IsNamed():
-		return s.GetAnswerLog() == v1.AnswerLog_ANSWER_LOG_NAMED
+// PolicyOf returns the entries that some settings allow.
+func PolicyOf(s *v1.ReviewSettings) answerlog.Policy {
+	return answerlog.Policy{
+		Anonymous: s.GetAnswerLog() >= v1.AnswerLog_ANSWER_LOG_ANONYMOUS,
+		Named:     s.GetAnswerLog() == v1.AnswerLog_ANSWER_LOG_NAMED,
+		Days:      s.GetRetentionDays(),
 	}
-	return s.GetAnswerLog() > v1.AnswerLog_ANSWER_LOG_OFF
 }
 
 // GetReviewSettings implements the service.
@@ -43,17 +33,25 @@ func (s Service) UpdateReviewSettings(
 	ctx context.Context,
 	req *v1.UpdateReviewSettingsRequest,
 ) (*v1.UpdateReviewSettingsResponse, error) {
+	// Wider settings must not reveal the entries that an interrupted change has only hidden.
+	if err := s.enforceSettings(ctx); err != nil {
+		return nil, err
+	}
+
 	update := &nodev1.TenantCall_UpdateReviewSettings{UpdateReviewSettings: req.GetSettings()}
 	reply, err := s.backend.AskTenant(ctx, &nodev1.TenantCall{Operation: update}, req.GetRequestId())
 	if err := rpc.Check(reply.GetReviewSettings(), service.ExplainUnknownOperation(err)); err != nil {
 		return nil, err
 	}
+	return &v1.UpdateReviewSettingsResponse{Settings: reply.GetReviewSettings()}, s.enforceSettings(ctx)
+}
 
-	// Read them again: the reply to a repeated call has those of its first attempt, which may be stricter.
+// enforceSettings erases what the settings do not allow. It reads them itself, because the reply to a repeated update
+// has those of its first attempt, which may be stricter.
+func (s Service) enforceSettings(ctx context.Context) error {
 	current, err := s.backend.ReadReviewSettings(ctx)
-	if err == nil && s.entries != nil {
-		keep := func(k answerlog.Key) bool { return Keeps(current, k) }
-		err = s.answerLog(ctx).Restrict(ctx, keep, Retention(current))
+	if err != nil || s.entries == nil {
+		return err
 	}
-	return &v1.UpdateReviewSettingsResponse{Settings: reply.GetReviewSettings()}, err
+	return s.answerLog(ctx).Restrict(ctx, PolicyOf(current))
 }

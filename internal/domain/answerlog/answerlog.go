@@ -139,9 +139,12 @@ func (s Store) List(ctx context.Context, knowledgeBase string, kind Kind) ([]Key
 	return s.list(ctx, prefixOf(knowledgeBase, kind))
 }
 
+// ListAll returns the keys of all knowledge bases.
+func (s Store) ListAll(ctx context.Context) ([]Key, error) { return s.list(ctx, keyPrefix) }
+
 // ListOfUser returns the keys of a user, see [NewKey], in all knowledge bases.
 func (s Store) ListOfUser(ctx context.Context, user string) ([]Key, error) {
-	keys, err := s.list(ctx, keyPrefix)
+	keys, err := s.ListAll(ctx)
 	return slices.DeleteFunc(keys, func(k Key) bool { return k.segment(5) != path.Base(user) }), err
 }
 
@@ -166,13 +169,16 @@ func (s Store) Trim(ctx context.Context, knowledgeBase string, kind Kind) error 
 	return s.Erase(ctx, keys[MaxEntries:]...)
 }
 
-// EraseUser erases the entries of a user, and returns their number. Repeat it after an error.
+// EraseUser erases the entries of a user, and counts the logged ones: the others are part of their feedback. Repeat
+// it after an error.
 func (s Store) EraseUser(ctx context.Context, user string) (int, error) {
 	keys, err := s.ListOfUser(ctx, user)
 	if err != nil {
 		return 0, err
 	}
-	return len(keys), s.Erase(ctx, keys...)
+
+	err = s.Erase(ctx, keys...)
+	return len(slices.DeleteFunc(keys, func(k Key) bool { return k.Kind() != Logged })), err
 }
 
 // Erase erases entries with their citations, which would otherwise pile up until they expire.
@@ -201,21 +207,21 @@ func (s Store) Erase(ctx context.Context, keys ...Key) error {
 	return nil
 }
 
-// Restrict erases the tenant's entries that keep rejects, and shortens the life of the others to a retention period.
+// Restrict erases the tenant's entries that a policy rejects, and shortens the life of the others to its retention.
 // Repeat it after an error.
-func (s Store) Restrict(ctx context.Context, keep func(Key) bool, retention time.Duration) error {
-	keys, err := s.list(ctx, keyPrefix)
+func (s Store) Restrict(ctx context.Context, p Policy) error {
+	keys, err := s.ListAll(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.Erase(ctx, slices.DeleteFunc(slices.Clone(keys), keep)...); err != nil {
+	if err := s.Erase(ctx, slices.DeleteFunc(slices.Clone(keys), p.Keeps)...); err != nil {
 		return err
 	}
 
 	for batch := range slices.Chunk(keys, batchSize) {
 		ttls := make(map[string]time.Duration, len(batch))
 		for _, key := range batch {
-			ttls[answertext.EntryKey(string(key))] = time.Until(key.Time().Add(retention))
+			ttls[answertext.EntryKey(string(key))] = time.Until(key.Time().Add(p.Retention()))
 		}
 		if err := s.Entries.ShortenEntries(ctx, s.Tenant, ttls); err != nil {
 			return err

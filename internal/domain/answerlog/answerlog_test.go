@@ -63,7 +63,7 @@ func TestL10_TheLogIsBoundedInSizeAndAge(t *testing.T) {
 		t.Errorf("trimming leaves %d values: %v", len(entries.values), err)
 	}
 
-	err := log.Restrict(t.Context(), func(Key) bool { return true }, day)
+	err := log.Restrict(t.Context(), Policy{Named: true, Days: 1})
 	if keys, _ := log.List(t.Context(), "k", Logged); err != nil || len(keys) != 24 {
 		t.Errorf("a retention of one day leaves %d entries: %v", len(keys), err)
 	}

@@ -127,6 +127,9 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	if t.sso.provider != nil && !t.sso.provider.hasSettingsOf(present.sso.provider) && withhold(IdentityProviderName) {
 		t.sso.provider = present.sso.provider
 	}
+	if review, changed := t.narrowReview(present); changed && withhold(ReviewSettingsName) {
+		t.review = review
+	}
 
 	// A rule can deny a group that got its first member only after the backup.
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(t.groups.members)), maps.Keys(present.groups.members))

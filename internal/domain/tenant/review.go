@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"cmp"
+	"time"
 
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -19,11 +20,33 @@ const (
 // DefaultReviewDays is how long answers are kept for review until an admin sets another period.
 const DefaultReviewDays = 30
 
+// ReviewSettingsName names the settings among the items of a restore.
+const ReviewSettingsName = "reviewSettings"
+
 // ReviewSettings say what editors can review, see granary.v1.ReviewSettings.
 type ReviewSettings struct {
 	Log               AnswerLog `json:"log,omitempty"`
 	Days              int32     `json:"days,omitempty"`
 	RestrictedEditors bool      `json:"restricted_editors,omitempty"`
+	Updated           time.Time `json:"updated,omitzero"`
+}
+
+// WithDefaults fills in what is unset.
+func (s ReviewSettings) WithDefaults() ReviewSettings {
+	s.Log, s.Days = cmp.Or(s.Log, AnswerLogOff), cmp.Or(s.Days, DefaultReviewDays)
+	return s
+}
+
+// NarrowTo returns the settings that keep and show no more than s or other, and whether that is less than s does.
+func (s ReviewSettings) NarrowTo(other ReviewSettings) (_ ReviewSettings, changed bool) {
+	s, other = s.WithDefaults(), other.WithDefaults()
+	both := ReviewSettings{
+		Log:               min(s.Log, other.Log),
+		Days:              min(s.Days, other.Days),
+		RestrictedEditors: s.RestrictedEditors && other.RestrictedEditors,
+		Updated:           s.Updated,
+	}
+	return both, both != s
 }
 
 // ReviewSettingsSet replaces the settings. The answers themselves are in no journal, see package answerlog.
@@ -33,13 +56,17 @@ type ReviewSettingsSet struct{ ReviewSettings }
 func (*ReviewSettingsSet) Type() string { return "tenant.review_settings_set" }
 
 // ReviewSettings returns the settings, with the defaults filled in.
-func (t *Tenant) ReviewSettings() ReviewSettings {
-	s := t.review
-	s.Log, s.Days = cmp.Or(s.Log, AnswerLogOff), cmp.Or(s.Days, DefaultReviewDays)
-	return s
-}
+func (t *Tenant) ReviewSettings() ReviewSettings { return t.review.WithDefaults() }
 
 // SetReviewSettings decides new settings.
 func (t *Tenant) SetReviewSettings(s ReviewSettings) []kb.Event {
 	return []kb.Event{&ReviewSettingsSet{s}}
+}
+
+// narrowReview returns the settings without what a later change in another copy of the tenant has taken away.
+func (t *Tenant) narrowReview(other *Tenant) (_ ReviewSettings, changed bool) {
+	if !t.review.Updated.Before(other.review.Updated) {
+		return t.review, false
+	}
+	return t.review.NarrowTo(other.review)
 }

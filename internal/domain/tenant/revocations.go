@@ -99,6 +99,9 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 	}
 	out = append(out, t.missedLLMChange(missed)...)
 	out = append(out, t.sso.missedProviderChange(missed)...)
+	if review, changed := t.narrowReview(newer); changed {
+		out = append(out, &ReviewSettingsSet{review})
+	}
 	if hasEvent[*Suspended](missed) && newer.lifecycle.Suspended && !t.lifecycle.Suspended {
 		out = append(out, &Suspended{Reason: newer.SuspendReason()})
 	}
