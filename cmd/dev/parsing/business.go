@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/cmd/dev/internal/oracle"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -32,6 +33,7 @@ var businessSources = []struct {
 	{"invoice2data", "tune", 40},
 	{"cognitive-services-REST-api-samples", "tune", 40},
 	{"Datasheets", "tune", 20},
+	{"Credit-Card-Statement-Parser", "tune", 20},
 
 	{"sensible-docs", "report", 80},
 	{"document-ai-samples", "report", 40},
@@ -40,6 +42,8 @@ var businessSources = []struct {
 	{"corpus", "report", 40},
 	{"safety-datasheets-ml", "report", 30},
 	{"electronics-datasheets", "report", 30},
+	{"cc-statement-parser", "report", 30},
+	{"monopoly", "report", 20},
 }
 
 // businessFile is a PDF with what Poppler sees in it.
@@ -47,6 +51,7 @@ type businessFile struct {
 	Path, Half      string
 	Words           [][]string // the different words of each page, folded
 	Labels, Amounts []pair
+	Rows            []oracle.Row
 }
 
 // pair is a phrase and the next one to its right, across a gap.
@@ -56,7 +61,7 @@ type pair struct {
 }
 
 func loadBusiness(o options) (samples []sample, err error) {
-	folder, index := filepath.Join(o.folder, "business"), filepath.Join(o.cache, "business.json")
+	folder, index := filepath.Join(o.folder, "business"), filepath.Join(o.cache, "business-rows.json")
 	if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // the set is optional, because it needs Poppler
 	}
@@ -86,7 +91,11 @@ func prepareBusiness(folder string) (files []businessFile, err error) {
 
 		limit := len(files) + source.maxFiles
 		for _, hash := range slices.Sorted(maps.Keys(paths)) {
-			pages, err := readWords(paths[hash], maxBusinessPages+1)
+			data, err := os.ReadFile(paths[hash])
+			if err != nil {
+				return nil, err
+			}
+			pages, err := oracle.ReadWords(data, maxBusinessPages+1)
 			if err != nil {
 				return nil, err
 			}
@@ -129,7 +138,9 @@ func pathsByHash(folder string) (map[string]string, error) {
 var money = regexp.MustCompile(`^[-+(]?(\p{Sc} ?-?\d[\d.,]*|\d[\d.,]*[.,]\d\d( ?(\p{Sc}|[A-Z]{3}))?)[-)]?$`)
 
 // describeBusinessFile collects the words of a file, and its different pairs.
-func describeBusinessFile(pages [][]textBox) (f businessFile) {
+func describeBusinessFile(pages [][]oracle.TextBox) (f businessFile) {
+	f.Rows = oracle.RowsOf(pages)
+
 	seen := map[string]bool{}
 	for i, words := range pages {
 		folded := map[string]bool{}
@@ -140,11 +151,11 @@ func describeBusinessFile(pages [][]textBox) (f businessFile) {
 		f.Words = append(f.Words, slices.Sorted(maps.Keys(folded)))
 
 		// A currency sign often stands apart from its number.
-		phrases := slices.DeleteFunc(phrasesOf(words), func(p textBox) bool {
+		phrases := slices.DeleteFunc(oracle.PhrasesOf(words), func(p oracle.TextBox) bool {
 			return strings.TrimFunc(p.Text, func(r rune) bool { return unicode.Is(unicode.Sc, r) }) == ""
 		})
 		for k, label := range phrases {
-			next := slices.IndexFunc(phrases[k+1:], label.isLevelWith)
+			next := slices.IndexFunc(phrases[k+1:], label.IsLevelWith)
 			isName := len(fold(label.Text, unicode.Letter)) >= 3 && len(strings.Fields(label.Text)) <= maxLabelWords
 			if next < 0 || !isName {
 				continue
@@ -183,6 +194,13 @@ func (f businessFile) score(p *pipeline.Parsed, s *scores) {
 			s.check("words kept on their page", strings.Contains(pages[i+1], word), subject)
 			s.check("words kept in the file", strings.Contains(text, word), subject)
 		}
+	}
+
+	const wholeRows = "bookings that are whole"
+	broken := oracle.BrokenRows(f.Rows, p.Text)
+	s.add(wholeRows, len(f.Rows)-len(broken), len(f.Rows)-len(broken))
+	for _, row := range broken {
+		s.check(wholeRows, false, row)
 	}
 
 	cells := adjacentCells(p)

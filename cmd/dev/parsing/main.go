@@ -1,6 +1,6 @@
 // Command parsing measures how well files are parsed: the reading order, tables, headings, figures and labeled values
-// of PDFs, and the main text of web pages. It runs the parser in process on public data sets, and prints a Markdown
-// table.
+// of PDFs, the tables of Office files, and the main text of web pages. It runs the parser in process on public data
+// sets, and prints a Markdown table.
 //
 //	go run ./cmd/dev/parsing FOLDER
 //
@@ -71,6 +71,7 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		{name: "tables", load: loadTables},
 		{name: "papers", load: loadPapers},
 		{name: "business", load: loadBusiness},
+		{name: "office", load: loadOffice},
 		{name: "articles", load: loadArticles},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/cmd/dev/internal/oracle"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -33,9 +34,11 @@ func TestACellInTheWrongColumnLosesItsNeighbor(t *testing.T) {
 }
 
 func TestAValueCountsOnlyDirectlyAfterItsLabel(t *testing.T) {
-	f := describeBusinessFile([][]textBox{{
-		{"Farm:", 0, 0, 30, 10}, {"Hillside", 80, 0, 120, 10},
-		{"Sacks:", 0, 12, 30, 22}, {"40", 80, 12, 90, 22},
+	f := describeBusinessFile([][]oracle.TextBox{{
+		{Text: "Farm:", Right: 30, Bottom: 10},
+		{Text: "Hillside", Left: 80, Right: 120, Bottom: 10},
+		{Text: "Sacks:", Top: 12, Right: 30, Bottom: 22},
+		{Text: "40", Left: 80, Top: 12, Right: 90, Bottom: 22},
 	}})
 	for text, want := range map[string]int{"Farm: Hillside Sacks: | 40": 2, "Farm: Sacks: Hillside 40": 0} {
 		s := newScores()

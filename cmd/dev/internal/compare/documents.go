@@ -34,6 +34,9 @@ func (c *comparison) compareCollection(ctx context.Context, kb string, in Collec
 		if ok {
 			c.report.compareWords(subject, older, newer)
 			c.report.compareLines(subject, older, newer)
+			if err := c.report.compareStructure(subject, d, older, newer); err != nil {
+				c.report.add(notCompared, subject, "its rows and pairs were not checked: %v", err)
+			}
 		}
 		if ok && isTable(d.Name) {
 			c.compareTablesOf(ctx, subject, kb, fmt.Sprintf("document = %q", d.ID))

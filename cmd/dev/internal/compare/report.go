@@ -15,6 +15,8 @@ const (
 	lostWords section = iota
 	splitLines
 	reorderedLines
+	brokenRows
+	falsePairs
 	lostRows
 	lostSums
 	lostHits
@@ -26,11 +28,13 @@ var sectionTitles = [...]string{
 	lostWords:      "Documents that lose words",
 	splitLines:     "Documents with words that no longer share a line",
 	reorderedLines: "Documents with words in another order",
+	brokenRows:     "Statements with bookings that are no longer whole",
+	falsePairs:     "Office files with new false pairs",
 	lostRows:       "Tables that lose rows",
 	lostSums:       "Columns that lose their sum",
 	lostHits:       "Queries that lose hits",
 	newFailures:    "Steps that fail only with the new binary",
-	notCompared:    "Steps that were not compared, because the old binary fails",
+	notCompared:    "Steps that were not compared, because the old binary or a check fails",
 }
 
 type hotPath int
