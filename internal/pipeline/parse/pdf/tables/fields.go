@@ -95,6 +95,7 @@ func (p *page) bindFields() {
 			}
 		}
 	}
+	bindEntries(pieces)
 
 	for _, f := range pieces {
 		f.bindLineOfValue()
