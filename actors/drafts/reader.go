@@ -85,6 +85,8 @@ func (m Session) NewReader(o ReaderOptions) *Reader {
 			MaxSlots:  o.MaxSlots,
 			OnlyScans: o.OnlyScans,
 			Report:    func(any) {},
+
+			CountsHardPages: true,
 		},
 		newPermit: func(lost func()) *sched.Permit {
 			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.PendingKeywordIndex, o.MaxRuns, lost)

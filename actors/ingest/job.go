@@ -45,6 +45,7 @@ type Job struct {
 	MaxDescriptions int // pictures that the LLM describes; 0: none
 	Vision          Vision
 	OnlyScans       bool // OCR skips illustrations
+	CountsHardPages bool // for an estimate, even if no LLM reads them yet
 
 	Chunked       *Chunked // from an earlier run of the attempt; nil: read from the store
 	LowPriority   bool     // no user is waiting for the document

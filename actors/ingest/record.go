@@ -20,6 +20,7 @@ func (j *Job) parseSource(ctx context.Context, r ParseRequest, blob string) (*pi
 	r.Name = j.Doc.Name
 	r.MediaType = j.Doc.MediaType
 	r.Scan.OnlyScans = j.OnlyScans
+	r.Scan.FindsHardPages = j.Vision.MaxPages > 0 || j.CountsHardPages
 	if r.MediaType != kb.RecordType {
 		return j.parseFile(ctx, r, blob)
 	}

@@ -223,6 +223,8 @@ func (s *Server) parse(ctx context.Context, step *nodev1.Step) (*nodev1.StepResu
 			FirstPage: int(in.GetFirstPage()),
 			LastPage:  int(in.GetLastPage()),
 			OnlyScans: in.GetOnlyScans(),
+
+			FindsHardPages: true, // only the owner knows whether an LLM reads them
 		},
 	})
 	if err != nil {

@@ -13,6 +13,8 @@ type ScanPlan struct {
 	Known ScanReadings `json:"-"`
 	// OnlyScans keeps OCR from reading illustrations.
 	OnlyScans bool
+	// FindsHardPages has all pictures checked for text even without OCR, so that [Parsed.HardPages] is complete.
+	FindsHardPages bool
 }
 
 // AllowsPart reports whether the result may be a [ScanPart].

@@ -113,3 +113,32 @@ func TestIllustrationsCanBeSkippedButScansAreRead_K10(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutOCRThePicturesAfterAScanAreNamedAsUnchecked_K9(t *testing.T) {
+	scan, photo := parsetest.Scan(400, 400), parsetest.Photo(300, 300)
+	pic := func(id int) string {
+		return fmt.Sprintf(`<pic><blipFill><blip r:embed="%d"/></blipFill>%s</pic>`, id, placeOnSlide(480*id, 0, 400, 400))
+	}
+	const text = "BT /F1 10 Tf 40 60 Td (The harvest was good.) Tj ET\n"
+
+	for name, source := range map[string][]byte{
+		"a.pptx": slideWith(t, pic(0)+pic(1), parsetest.PNG(scan), parsetest.PNG(photo)),
+		"a.pdf": parsetest.MakePDF("", nil,
+			text+parsetest.DrawPicture(scan, 0, 80, 300, 300), text+parsetest.DrawPicture(photo, 0, 80, 300, 300)),
+	} {
+		// An LLM that reads hard pages needs all of them.
+		for _, hasLLM := range []bool{false, true} {
+			in := FromBytes(name, "", source)
+			in.Scan.FindsHardPages = hasLLM
+			doc, err := Parse(t.Context(), in)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			warnings := strings.Join(doc.Warnings, "\n")
+			if !strings.Contains(warnings, "not extracted") || strings.Contains(warnings, "not checked") == hasLLM {
+				t.Errorf("%s, with an LLM %t: %s", name, hasLLM, warnings)
+			}
+		}
+	}
+}

@@ -117,7 +117,7 @@ func (p *Parser) startJob(ctx context.Context, in Input) (*core.Job, core.Kind, 
 		Formats:       p.formats,
 		Detector:      detect,
 		EmbeddedBytes: new(int64),
-		DecodedPixels: new(int64),
+		Inspection:    new(core.Inspection),
 		Uneven:        new(bool),
 		LacksOCR:      new(bool),
 	}

@@ -92,8 +92,8 @@ type Job struct {
 	Uneven        *bool  // a table's rows did not match its header, in the source or an embedded file
 	LacksOCR      *bool  // see [pipeline.Parsed.LacksOCR]
 
-	Picture       PictureOptions // for an embedded picture
-	DecodedPixels *int64         // of the embedded pictures so far
+	Picture    PictureOptions // for an embedded picture
+	Inspection *Inspection    // of the embedded pictures so far
 
 	attachments    picturelink.Attachments // the pictures of a page that came in an archive
 	linkedPictures map[string]EmbeddedPicture

@@ -32,8 +32,8 @@ func MayShowText(size image.Point) bool {
 func (j *Job) MayDecode(size image.Point) bool {
 	const maxPixels = 400_000_000 // about 15 seconds
 
-	*j.DecodedPixels += int64(size.X) * int64(size.Y)
-	return *j.DecodedPixels <= maxPixels
+	j.Inspection.Pixels += int64(size.X) * int64(size.Y)
+	return j.Inspection.Pixels <= maxPixels
 }
 
 // PictureText returns the text and the warnings of a picture in the source. A photo, a logo and anything that is no
@@ -71,7 +71,9 @@ func (p *Pictures) ReadTexts(j *Job, doc *pipeline.Parsed) error {
 		seen[use.ID] = true
 
 		text := &pipeline.Parsed{Warnings: []string{"not checked for text: the image is corrupt"}}
-		if data, err := j.Zip.ReadPicture(use.ID); err == nil {
+		if j.SkipsPictures(*j.Inspection) {
+			text.Warnings = []string{UncheckedPicture}
+		} else if data, err := j.Zip.ReadPicture(use.ID); err == nil {
 			options := PictureOptions{Shown: ShownPart(use.ID), OnlyScans: j.In.Scan.OnlyScans}
 			if text, err = j.PictureText(data, options); err != nil {
 				return err

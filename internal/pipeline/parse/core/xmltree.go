@@ -199,6 +199,9 @@ func XMLTrue(value string) bool { return value == "1" || value == "true" || valu
 // XMLInt parses an integer, or returns otherwise. It accepts only 31 bits, so that counting on from the result
 // cannot overflow.
 func XMLInt(value string, otherwise int) int {
+	if value == "" {
+		return otherwise // without allocating an error
+	}
 	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 31)
 	if err != nil {
 		return otherwise

@@ -25,16 +25,31 @@ func greyPart(decoded image.Image, part pipeline.Box) *image.Gray {
 			copy(to, source.Y[source.YOffset(from.X, from.Y):])
 		case *image.Gray:
 			copy(to, source.Pix[source.PixOffset(from.X, from.Y):])
+		case *image.RGBA:
+			setGreys(to, source.Pix[source.PixOffset(from.X, from.Y):])
+		case *image.NRGBA:
+			pixels := source.Pix[source.PixOffset(from.X, from.Y):]
+			for x := range to {
+				p := pixels[4*x : 4*x+4]
+				to[x] = byte(luma(p)*uint32(p[3])/0xFF) + (0xFF - p[3])
+			}
 		default:
 			draw.Draw(row, row.Rect, source, from, draw.Src)
-			for x := range to {
-				r, g, b, alpha := int(row.Pix[4*x]), int(row.Pix[4*x+1]), int(row.Pix[4*x+2]), row.Pix[4*x+3]
-				to[x] = byte((5*r+9*g+2*b)/16) + (0xFF - alpha)
-			}
+			setGreys(to, row.Pix)
 		}
 	}
 	return out
 }
+
+// setGreys converts pixels with premultiplied alpha.
+func setGreys(to, rgba []byte) {
+	for x := range to {
+		p := rgba[4*x : 4*x+4]
+		to[x] = byte(luma(p)) + (0xFF - p[3])
+	}
+}
+
+func luma(rgb []byte) uint32 { return (5*uint32(rgb[0]) + 9*uint32(rgb[1]) + 2*uint32(rgb[2])) / 16 }
 
 // mayBeScan reports false for a photo or a logo.
 func (f *imageFile) mayBeScan() bool {
@@ -113,6 +128,7 @@ func (f *imageFile) readEmbedded() (*pipeline.Parsed, error) {
 	case j.Picture.OnlyScans && isIllustration(reduced):
 		return result("the text was not extracted" + core.FiguresAreOff)
 	case !j.RequireOCR():
+		j.Inspection.HasUnreadText = true
 		return result("the text was not extracted; " + core.NeedsOCR)
 	}
 

@@ -103,6 +103,7 @@ type pdfDoc struct {
 	illustrations                                                                                                  []int // with pictures of text that figures.ocr excludes
 
 	inspector    inspector
+	unchecked    []int // pages with pictures that were not inspected
 	mayBePhotos  []int // pages without a text layer, of which OCR has read little or nothing
 	readPictures []int // pages with a text layer, in whose pictures OCR has read a passage
 }
@@ -273,6 +274,7 @@ func (d *pdfDoc) reportPages(out *pipeline.Parsed) {
 	warn("an image covers ", d.mostlyPictures, ", and its text was not extracted"+advice)
 	warn("text in the images on ", d.unreadPictures, " was not extracted"+advice)
 	warn("text in the images on ", d.illustrations, " was not extracted"+core.FiguresAreOff)
+	warn("the images on ", d.unchecked, " were "+core.UncheckedPicture)
 	warn("text that is drawn as outlines on ", d.outlined, " was not extracted"+advice)
 	warn("the fonts on ", d.garbled, " have no Unicode mapping, so text is missing or garbled"+advice)
 	warn("the scanned text on ", d.poorLayers, " has many misread words"+advice)

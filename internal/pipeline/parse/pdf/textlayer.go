@@ -36,11 +36,16 @@ func (d *pdfDoc) withOCRText(p *pdfPage, number int, lines []pdfLine) ([]pdfLine
 		return d.readWithoutLayer(p, number)
 	}
 
-	if p.hasHiddenLayer() {
-		if qualityOf(lines).isPoor() {
-			return d.replacePoorLayer(p, number, lines)
-		}
-	} else if p.isStampedPicture(lines) {
+	hasHiddenLayer := p.hasHiddenLayer()
+	if hasHiddenLayer && qualityOf(lines).isPoor() {
+		return d.replacePoorLayer(p, number, lines)
+	}
+
+	if d.job.In.OCR == nil && d.inspector.hasWork(p, lines) && d.skipsPictures() {
+		d.unchecked = append(d.unchecked, number)
+		return lines, nil
+	}
+	if !hasHiddenLayer && p.isStampedPicture(lines) {
 		return d.readScan(p, number, lines, &d.mostlyPictures)
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
 
+	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/textdetect"
 )
 
@@ -81,7 +82,7 @@ func (p *pdfPage) isStampedPicture(lines []pdfLine) bool {
 func (p *pdfPage) joinTiles() {
 	const maxImages, minTiledShare = 16, 0.1
 
-	if len(p.placedImages) == 0 {
+	if len(p.placedImages) == 0 || p.isTiled {
 		return
 	}
 
@@ -125,6 +126,33 @@ type pictureKey struct {
 	checksum      uint32
 	width, height int // as it is shown
 }
+
+// skipsPictures is [core.Job.SkipsPictures] for the pages that were inspected so far.
+func (d *pdfDoc) skipsPictures() bool {
+	return d.job.SkipsPictures(core.Inspection{
+		Pixels:        int64(d.inspector.pixels),
+		HasUnreadText: len(d.mostlyPictures)+len(d.unreadPictures)+len(d.outlined) > 0,
+	})
+}
+
+// hasWork reports whether a page has to be rendered to tell if it shows more than its lines.
+func (in *inspector) hasWork(p *pdfPage, lines []pdfLine) bool {
+	if p.outlineSegments/segmentsPerLetter >= p.minOutlinedLetters() || p.isStampedPicture(lines) {
+		return true
+	}
+
+	p.joinTiles()
+	return slices.ContainsFunc(p.images, func(area pdfBox) bool {
+		if p.isBackground(area, overprintOf(area, p.textBoxes(lines))) {
+			return false
+		}
+		key, _ := p.keyOf(area)
+		_, isKnown := in.pictures[key]
+		return !isKnown
+	})
+}
+
+func (p *pdfPage) minOutlinedLetters() int { return max(textdetect.Passage, len(p.chars)/4) }
 
 // inspect renders an area, and passes it to use with the pixels of the known boxes. It reports whether it did.
 func (in *inspector) inspect(p *pdfPage, area pdfBox, known []pdfBox, use func(*image.Gray, []image.Rectangle)) bool {
@@ -178,6 +206,10 @@ func (in *inspector) mayBeScan(p *pdfPage, lines []pdfLine) bool {
 
 // mayBeScan is [inspector.mayBeScan] for a page without a text layer, after all pages have been read.
 func (d *pdfDoc) mayBeScan(number int) bool {
+	if d.skipsPictures() {
+		return true
+	}
+
 	isScan := true
 	err := (&Pages{doc: d}).withPage(number, func(p *pdfPage) error {
 		p.bounds = p.visibleBounds()
@@ -191,7 +223,7 @@ func (d *pdfDoc) mayBeScan(number int) bool {
 // outlinedLetters counts the letters that a page draws as paths. It ignores them if they are few beside its text,
 // like the labels of a chart.
 func (in *inspector) outlinedLetters(p *pdfPage, lines []pdfLine) int {
-	least := max(textdetect.Passage, len(p.chars)/4)
+	least := p.minOutlinedLetters()
 	if p.outlineSegments/segmentsPerLetter < least {
 		return 0
 	}
