@@ -305,3 +305,18 @@ func FuzzDOCXLists(f *testing.F) {
 		parsetest.WantResultOrClearError(t, "a.docx", docxWith(t, body, parsetest.Entry{"numbering.xml", numbering}))
 	})
 }
+
+func TestTheDefaultStyleNumbersClauses_K4(t *testing.T) {
+	styles := `<w:styles><w:style w:type="paragraph" w:default="1" w:styleId="Normal">
+		<w:pPr><w:numPr><w:numId w:val="1"/></w:numPr></w:pPr></w:style>
+		<w:style w:type="paragraph" w:styleId="Aside"/></w:styles>`
+	numbering := `<w:numbering><w:abstractNum w:abstractNumId="0">` + docxLvl(0, "decimal", "%1.", "") +
+		`</w:abstractNum><w:num w:numId="1"><w:abstractNumId w:val="0"/></w:num></w:numbering>`
+	clause := func(text string) string { return "<w:p>" + docxRun("", text) + "</w:p>" }
+	body := clause("Rent") + parsetest.Para("Aside", "Styled") + docxItem(0, 0, "Exempt") + clause("Notice")
+
+	file := docxWith(t, body, parsetest.Entry{"styles.xml", styles}, parsetest.Entry{"numbering.xml", numbering})
+	if doc := parsetest.MustParse(t, "a.docx", "", file); doc.Text != "1. Rent\n\nStyled\n\nExempt\n\n2. Notice" {
+		t.Errorf("%q", doc.Text)
+	}
+}

@@ -36,7 +36,7 @@ func (d *docxReader) muted() bool {
 }
 
 func (d *docxReader) paragraph(w *core.XMLWalk, b *core.Builder) error {
-	p := &docxParagraph{after: d.job.NewBuilder()}
+	p := &docxParagraph{format: d.styles.paragraphFormat(nil), after: d.job.NewBuilder()}
 	p.text.WriteString(d.carried)
 	d.carried = ""
 	if err := d.inlines(w, p); err != nil {
@@ -60,7 +60,7 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	out := officeParagraph{
 		text:  p.text.String(),
 		links: p.text.Links(),
-		label: d.numbering.next(p.format, p.props.At("pStyle").Val()),
+		label: d.numbering.next(p.format, d.styles.ofParagraph(p.props)),
 		style: p.format.name,
 		level: p.format.headingLevel(),
 		list:  p.format.list != "" && p.format.list != "0",
@@ -199,7 +199,7 @@ func (d *docxReader) specialText(e xml.StartElement, p *docxParagraph) string {
 func (d *docxReader) detail(n *core.XMLNode, p *docxParagraph) error {
 	switch n.LocalName() {
 	case "pPr":
-		p.props, p.format = n, d.styles.resolve(docxFormatOf(n, nil), n.At("pStyle").Val())
+		p.props, p.format = n, d.styles.paragraphFormat(n)
 	case "rPr":
 		own := d.styles.resolve(docxFormatOf(nil, n), n.At("rStyle").Val())
 		p.run.bold, p.run.hidden = cmp.Or(own.bold, p.run.bold), cmp.Or(own.hidden, p.run.hidden)

@@ -58,7 +58,7 @@ func (f docxFormat) headingLevel() int {
 	return 0
 }
 
-// docxStyles are the styles by id.
+// docxStyles are the styles by id. The entry without an id is based on the default paragraph style.
 type docxStyles map[string]docxFormat
 
 func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
@@ -83,8 +83,27 @@ func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
 				part.Attribute("type") == "firstRow" && (part.At("rPr", "b").On() || docxShaded(part.At("tcPr")))
 		}
 		s[n.Attribute("styleId")] = f
+		if n.Attribute("type") == "paragraph" && core.XMLTrue(n.Attribute("default")) {
+			s[""] = docxFormat{basedOn: n.Attribute("styleId")}
+		}
 		return nil
 	})
+}
+
+// ofParagraph returns the style id of a paragraph with the given properties, which may be nil.
+func (s docxStyles) ofParagraph(props *core.XMLNode) string {
+	return cmp.Or(props.At("pStyle").Val(), s[""].basedOn)
+}
+
+// paragraphFormat resolves the properties of a paragraph. The default style only adds its numbering: as an outline
+// level or as bold type, it would mark all of the text.
+func (s docxStyles) paragraphFormat(props *core.XMLNode) docxFormat {
+	f := s.resolve(docxFormatOf(props, nil), props.At("pStyle").Val())
+	if props.At("pStyle") == nil {
+		numbered := s.resolve(f, s.ofParagraph(props))
+		f.list, f.listLevel = numbered.list, numbered.listLevel
+	}
+	return f
 }
 
 // resolve fills the unset fields of f from a style and its ancestors. The hop limit ends cycles.
