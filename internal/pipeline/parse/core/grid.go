@@ -30,8 +30,8 @@ const (
 	MaxSpannedCells = 1 << 20
 )
 
-// Cell appends a cell with the given column span and row span to the current row.
-func (g *Grid) Cell(text string, colspan, rowspan int) {
+// Cell appends a cell with the given column span and row span to the current row, and returns its column.
+func (g *Grid) Cell(text string, colspan, rowspan int) int {
 	g.fillRowSpans()
 	if colspan > MaxColumnSpan || g.SpannedCells > MaxSpannedCells {
 		colspan = 1
@@ -43,7 +43,7 @@ func (g *Grid) Cell(text string, colspan, rowspan int) {
 		g.SpannedCells++
 	}
 	if rowspan <= 1 {
-		return
+		return at
 	}
 	for len(g.Below) < len(g.Row) {
 		g.Below = append(g.Below, rowSpan{})
@@ -51,6 +51,7 @@ func (g *Grid) Cell(text string, colspan, rowspan int) {
 	for i := at; i < len(g.Row); i++ {
 		g.Below[i] = rowSpan{text: g.Row[i], rows: rowspan - 1}
 	}
+	return at
 }
 
 // fillRowSpans appends the cells that span down from earlier rows, up to the next free column.

@@ -1,11 +1,8 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-
-	"granary.dev/granary/internal/pipeline"
 )
 
 // RowHeaders is a special header row count: the table has no header row, and the file marks the first cell of
@@ -22,11 +19,11 @@ const maxTitleBytes = 300
 // column's name ("Price: 3; Colour: red"), so that a line makes sense in a chunk that holds only some of the
 // rows. Key-value tables read "Room: 12". Other rows have pipes between their cells, including empty ones.
 //
-// After an empty row another table may begin, with a header of its own.
+// After an empty row, or at an emphasized one, another table may begin, with a header of its own.
 type TableText struct {
 	strings.Builder
 	List      bool // in this format, the first row is the header unless it looks like data
-	Delimited bool // the reader warns about overlong rows, which is more specific than [UnevenTable]
+	Delimited bool // the rows are records, and the reader warns of overlong ones in place of [UnevenTable]
 	Guessed   bool // a header was assumed only because List is set
 	Overlong  int  // rows with values to the right of the header
 	Compact   bool // the first header is written once, and rows use pipes; chunks repeat the header
@@ -34,102 +31,168 @@ type TableText struct {
 	fit       tableFit
 	Used      []bool // the columns that have text, if all rows are known beforehand
 
-	buffered       [][]string // leading rows, buffered until the header is detected
+	buffered       []TableRow // leading rows, buffered until the header is detected
 	headerDetected bool
 	width          int // maximum number of non-empty cells in a buffered row
 	keyed          bool
 	header         []string
-	named          []bool // the columns whose name was written
-	numeric        []bool // the columns whose first value is a number
-	mayHaveHeader  bool   // the first line may be a header, though it was not taken as one
+	named          []bool   // the columns whose name was written
+	numeric        []bool   // the columns whose first value is a number
+	firstRecord    TableRow // below the header
+	previous       TableRow // the last row with text
+	strayRows      int      // since the last record
+	followsValues  bool     // the last row with several cells was no row of emphasized names
 
-	headEnd int // end of the titles and compact header that precede the first table's rows
-	tables  int // headers so far
-	second  int // start of the second table
+	sections []tableSection
 }
 
-// Add writes a row, or buffers it until the header is detected. It retains cells, so the caller must not reuse
-// the slice.
-func (t *TableText) Add(lim Limits, cells []string) error {
-	if Filled(cells) == 0 {
-		if len(t.buffered) > 1 && Filled(t.buffered[len(t.buffered)-2]) > 1 {
-			if err := t.detectHeader(lim); err != nil {
-				return err
-			}
+// Add writes a row, or buffers it until the header is detected. It retains the row, so the caller must not reuse
+// its slices.
+func (t *TableText) Add(lim Limits, row TableRow) error {
+	if Filled(row.Cells) > 0 {
+		return t.addFilled(lim, row)
+	}
+
+	for len(t.buffered) > 1 && Filled(t.buffered[len(t.buffered)-2].Cells) > 1 {
+		if err := t.detectHeader(lim); err != nil {
+			return err
 		}
+	}
+	t.headerDetected = false
+	return nil
+}
+
+func (t *TableText) addFilled(lim Limits, row TableRow) error {
+	if t.headerDetected && t.startsTable(row) {
 		t.headerDetected = false
-		return nil
 	}
 	if t.headerDetected {
-		return t.row(lim, cells)
+		return t.row(lim, row)
 	}
-	if t.buffered = append(t.buffered, cells); len(t.buffered) < HeaderScanRows {
+
+	if t.buffered = append(t.buffered, row); len(t.buffered) < HeaderScanRows {
 		return nil
 	}
 	return t.detectHeader(lim)
 }
 
-// detectHeader detects the header in the buffered rows, and writes them.
+// detectHeader detects the header in the buffered rows, and writes them. Those of a further table are buffered again.
 func (t *TableText) detectHeader(lim Limits) error {
-	rows := t.buffered
-	h := FindHeader(rows)
+	rows, cells := t.buffered, cellsOf(t.buffered)
+	h := FindHeader(cells)
 	if t.header != nil && !t.continuesTable(rows) {
 		t.endHeader()
 	}
-	switch {
-	case t.header != nil && !h.startsTable:
-		h.To = h.From // the previous table continues
-	case h.keyed:
-		t.keyed = true
-	case h.Doubtful && t.List && (t.Len() == 0 || h.width > t.width):
-		t.Guessed = true
-	case h.Doubtful:
-		h.To = h.From
-		t.mayHaveHeader = t.mayHaveHeader || t.Len() == 0 && h.From == 0
-	default:
-		t.keyed = false
-	}
+
+	mayGuess := t.List && (t.Len() == 0 || h.width > t.width)
 	t.width = max(t.width, h.width)
-	if h.stacked && h.To > h.From {
-		rows = slices.Replace(rows, h.From, h.To, stackedHeader(rows[h.From], rows[h.From+1]))
-		h.To--
+	if t.header != nil && !h.startsTable {
+		return t.WithHeader(lim, rows, h.From, h.From) // the previous table continues
 	}
-	return t.WithHeader(lim, rows, h.From, h.To)
+
+	if h.To > h.From && t.accepts(proposeHeader(rows, h.From, h.To), h.Doubtful, mayGuess) {
+		t.Guessed = t.Guessed || h.Doubtful
+		if h.stacked {
+			rows = slices.Replace(rows, h.From, h.To, TableRow{Cells: stackedHeader(cells[h.From], cells[h.From+1])})
+			h.To--
+		}
+		return t.WithHeader(lim, rows, h.From, h.To)
+	}
+
+	// Keys and values above an emphasized header are no titles. They are written first.
+	if at := emphasizedHeader(rows); at >= 0 && (!h.keyed || at == h.From) {
+		return t.WithHeader(lim, rows, at, at+1)
+	}
+	t.keyed = h.keyed
+	return t.withoutNames(lim, rows, h.From, h.To)
+}
+
+// accepts reports whether a detected header names the values below it.
+func (t *TableText) accepts(h proposedHeader, isDoubtful, mayGuess bool) bool {
+	switch {
+	case isDoubtful && !mayGuess:
+		return h.standsOut() && h.hasEvidence()
+	case t.Delimited:
+		return !h.isForm()
+	case isDoubtful:
+		return !h.isContradicted() && !h.hasField()
+	}
+	return h.hasEvidence()
+}
+
+// withoutNames writes rows as they stand. Chunks repeat the rows [from, to), in case they are a header after all.
+func (t *TableText) withoutNames(lim Limits, rows []TableRow, from, to int) error {
+	t.endHeader()
+	start := t.Len()
+	if err := t.WithHeader(lim, rows[:from], from, from); err != nil {
+		return err
+	}
+	if t.Len()-start > maxTitleBytes {
+		start = t.Len()
+	}
+
+	for _, row := range rows[from:to] {
+		if err := t.row(lim, row); err != nil {
+			return err
+		}
+	}
+	if to > from {
+		t.sections = append(t.sections, tableSection{start, t.Len()})
+	}
+	return t.addBody(lim, rows[to:])
+}
+
+func (t *TableText) addBody(lim Limits, rows []TableRow) error {
+	for _, row := range rows {
+		if Filled(row.Cells) == 0 {
+			continue
+		}
+		if err := t.addFilled(lim, row); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // continuesTable reports whether the rows after an empty row continue the current table. They do if their first row
-// with several cells has most of them in named columns, and has no words in the numeric columns.
-func (t *TableText) continuesTable(rows [][]string) bool {
-	at := slices.IndexFunc(rows, func(row []string) bool { return Filled(row) > 1 })
+// with several cells is no header, has most of them in named columns, and has no words in the numeric columns.
+func (t *TableText) continuesTable(rows []TableRow) bool {
+	at := slices.IndexFunc(rows, func(row TableRow) bool { return Filled(row.Cells) > 1 })
 	if at < 0 {
 		return true
 	}
+	if t.startsTable(rows[at]) {
+		// It may only add names for some columns of the current table.
+		return proposeHeader(rows, at, at+1).mostRows(func(r TableRow) bool {
+			return !fitsColumns(rows[at].Cells, r) && misfits(t.header, r) == 0
+		})
+	}
+	if emphasizedHeader(rows) == at && misfits(rows[at].Cells, t.firstRecord) == 0 {
+		return false
+	}
+
 	unnamed, numbers, words := 0, 0, 0
-	for i, cell := range rows[at] {
+	for i, cell := range rows[at].Cells {
 		switch {
 		case !HasText(cell):
 		case i >= len(t.header) || t.header[i] == "" && i > firstFilled(t.header):
 			unnamed++
-		case i < len(t.numeric) && t.numeric[i] && i > 0:
+		case t.isNumericColumn(i) && i > 0:
 			numbers++
 			if !isNumeric(cell) && len(cell) > 3 {
 				words++
 			}
 		}
 	}
-	return unnamed*4 <= Filled(rows[at]) && words*2 <= numbers
+	return unnamed*4 <= Filled(rows[at].Cells) && words*2 <= numbers
 }
 
 // WithHeader writes rows, of which [from, to) are the header and those before it titles.
-func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error {
+func (t *TableText) WithHeader(lim Limits, rows []TableRow, from, to int) error {
 	t.headerDetected, t.buffered = true, nil
+	t.followsValues = false
 	atStart := t.Len() == 0
-	if to > from {
-		t.tables++
-		if t.tables == 2 {
-			t.second = t.Len()
-		}
-	}
+	section := tableSection{start: t.Len()}
 	for _, row := range rows[:from] {
 		if err := t.title(lim, row, to > from); err != nil {
 			return err
@@ -137,7 +200,7 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 	}
 	if to > from {
 		t.endHeader()
-		t.header, t.keyed = joinHeader(rows[from:to]), false
+		t.header, t.keyed = joinHeader(cellsOf(rows[from:to])), false
 		t.named, t.numeric = make([]bool, len(t.header)), nil
 		if t.Compact = t.Compact && atStart; t.Compact {
 			t.names(0, len(t.header))
@@ -146,27 +209,27 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 			}
 		}
 		if atStart && (t.Compact || t.Len() <= maxTitleBytes) {
-			t.headEnd = t.Len()
+			section.headEnd = t.Len()
 		}
-		for _, row := range rows[to:min(to+1, len(rows))] {
-			for _, cell := range row {
-				t.numeric = append(t.numeric, isNumeric(cell))
-			}
+		t.sections = append(t.sections, section)
+
+		t.firstRecord = TableRow{}
+		if at := slices.IndexFunc(rows[to:], func(r TableRow) bool { return Filled(r.Cells) > 1 }); at >= 0 {
+			t.firstRecord = rows[to+at]
+		}
+		for _, cell := range t.firstRecord.Cells {
+			t.numeric = append(t.numeric, isNumeric(cell))
 		}
 	}
-	for _, row := range rows[to:] {
-		if err := t.row(lim, row); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t.addBody(lim, rows[to:])
 }
 
 // title writes a row that precedes the header. If the previous table continues, only a row with text in just
 // its first column is a title, and any other is data.
-func (t *TableText) title(lim Limits, cells []string, newHeader bool) error {
+func (t *TableText) title(lim Limits, row TableRow, newHeader bool) error {
+	cells := row.Cells
 	if t.header != nil && !newHeader && (Filled(cells) > 1 || firstFilled(cells) > firstFilled(t.header)) {
-		return t.row(lim, cells)
+		return t.row(lim, row)
 	}
 	t.line(joinFilled(cells))
 	return t.checkSize(lim)
@@ -190,7 +253,7 @@ func (t *TableText) endHeader() {
 	}
 	t.line(joinFilled(rest))
 	t.uneven = t.uneven || t.fit.uneven(t.header)
-	t.header, t.fit = nil, tableFit{}
+	t.header, t.fit, t.strayRows = nil, tableFit{}, 0
 }
 
 func (t *TableText) line(text string) {
@@ -208,8 +271,17 @@ func (t *TableText) checkSize(lim Limits) error {
 }
 
 // row writes one line; a row of empty cells writes none.
-func (t *TableText) row(lim Limits, cells []string) error {
+func (t *TableText) row(lim Limits, row TableRow) error {
+	cells := row.Cells
 	first, n := firstFilled(cells), Filled(cells)
+	if n > 1 {
+		t.followsValues = !row.isEmphasizedNames() || row.isFields()
+	}
+	if n > 1 && !t.Compact && t.startsSection(row) {
+		t.endHeader()
+	}
+	t.previous = row
+
 	switch {
 	case n == 0:
 		return nil
@@ -217,8 +289,15 @@ func (t *TableText) row(lim Limits, cells []string) error {
 		t.line(cellAt(cells, first)) // a heading or a note over all columns
 	case t.header != nil && slices.Equal(cells, t.header):
 		// repeated for another page
+	case t.header != nil && !t.Delimited && !t.Compact && !t.isRecord(row):
+		t.writeStrayRow(cells)
 	case t.header != nil:
+		if n > 1 {
+			t.strayRows = 0
+		}
 		return t.writeNamedRow(lim, cells)
+	case t.keyed && n > 1 && endsInColon(row.text(row.columns()[1])):
+		t.line(joinFilled(cells)) // two labels
 	case t.keyed && n > 1:
 		key := strings.TrimRight(cellAt(cells, first), ":： ")
 		t.line(key + ": ")
@@ -229,6 +308,19 @@ func (t *TableText) row(lim Limits, cells []string) error {
 		return t.writePipedRow(lim, cells)
 	}
 	return t.checkSize(lim)
+}
+
+// writeStrayRow writes a row that the header does not apply to. Several in succession end the table.
+func (t *TableText) writeStrayRow(cells []string) {
+	const maxStrayRows = 3 // such as the subtotal, tax and total of a section
+
+	t.line(joinFilled(cells))
+	if Filled(cells) > 1 {
+		t.strayRows++
+	}
+	if t.strayRows > maxStrayRows {
+		t.endHeader()
+	}
 }
 
 func (t *TableText) writePipedRow(lim Limits, cells []string) error {
@@ -286,7 +378,11 @@ func (t *TableText) writeNamedRow(lim Limits, cells []string) error {
 		if cell == "" {
 			continue
 		}
-		names := t.names(i, columnSpan(cells, i))
+
+		var names []string
+		if !t.isRowLabel(cells, i) {
+			names = t.names(i, columnSpan(cells, i))
+		}
 		if len(names) == 0 || len(cell) > RepeatBytes {
 			names = []string{strings.Join(names, ", ")}
 		}
@@ -303,6 +399,20 @@ func (t *TableText) writeNamedRow(lim Limits, cells []string) error {
 		}
 	}
 	return nil
+}
+
+// isRowLabel reports whether the first cell of a row is merged over columns that it can be no value of, as "Total" or
+// a note is.
+func (t *TableText) isRowLabel(cells []string, i int) bool {
+	const maxNames = 2
+
+	end := min(i+columnSpan(cells, i), len(t.header))
+	if end <= i+1 || i != firstFilled(cells) || isNumeric(cells[i]) {
+		return false
+	}
+
+	names := len(slices.Compact(slices.Clone(t.header[i:end])))
+	return names > maxNames || names > 1 && (t.isNumericColumn(i) || t.isNumericColumn(end-1))
 }
 
 // names returns the distinct names of a range of columns, and marks them as written.
@@ -322,9 +432,9 @@ func (t *TableText) names(from, columns int) []string {
 
 // AddTableText finishes t and adds it as a table block.
 func (b *Builder) AddTableText(t *TableText) error {
-	if !t.headerDetected {
+	for !t.headerDetected {
 		if t.Used == nil && t.Len() == 0 {
-			t.Used = UsedColumns(t.buffered)
+			t.Used = UsedColumns(cellsOf(t.buffered))
 		}
 		if err := t.detectHeader(b.Job.Limits); err != nil {
 			return err
@@ -334,52 +444,34 @@ func (b *Builder) AddTableText(t *TableText) error {
 	if t.uneven && (!t.Delimited || t.Overlong == 0) {
 		*b.Job.Uneven = true
 	}
-	n := len(b.Blocks)
-	if t.headEnd > 0 && t.Len() > t.headEnd {
-		return b.headedTable(t)
-	}
-	if err := b.Add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.Blocks) == n {
-		return err
-	}
-	if block := &b.Blocks[n]; t.mayHaveHeader {
-		// Chunks with later rows repeat the first row, in case it is a header.
-		if end := strings.IndexByte(b.Text.String()[block.Start:], '\n'); end > 0 {
-			block.Header = block.Start + end
-		}
-	}
-	return nil
-}
-
-// headedTable adds the first table with the lines that its chunks repeat, and any others as another block.
-func (b *Builder) headedTable(t *TableText) error {
-	n, text := len(b.Blocks), t.String()
-	end := cmp.Or(t.second, len(text))
-	if err := b.Add(pipeline.BlockTable, 0, text[:end]); err != nil || len(b.Blocks) == n {
-		return err
-	}
-	head := strings.TrimSpace(StripControl(strings.ToValidUTF8(text[:t.headEnd], "\uFFFD"))) // as Add stores it
-	if block := &b.Blocks[n]; head != "" && block.Start+len(head) < block.End {
-		block.Header = block.Start + len(head)
-	}
-	return b.Add(pipeline.BlockTable, 0, text[end:])
+	return b.addTableBlocks(t)
 }
 
 // Table adds a table whose first heads rows are the header. If heads is 0, the header is detected. See also
 // [RowHeaders].
 func (b *Builder) Table(rows [][]string, heads int) error {
-	t := TableText{Used: UsedColumns(rows)}
+	return b.table(TableRows(rows, nil), heads)
+}
+
+func (b *Builder) table(rows []TableRow, heads int) error {
+	t := TableText{Used: UsedColumns(cellsOf(rows))}
 	if heads = min(heads, len(rows)); heads > MaxTitleRows {
 		heads = 0 // the rows are marked as headers only for their styling
 	}
 	from := 0
-	for from < heads && isTitle(rows[from], t.Used) {
+	for from < heads && isTitle(rows[from].Cells, t.Used) {
 		from++
 	}
 	if heads == RowHeaders || from < heads {
 		if t.keyed = heads == RowHeaders; t.keyed || heads == len(rows) {
 			from, heads = 0, 0
 		}
-		if err := t.WithHeader(b.Job.Limits, rows, from, heads); err != nil {
+
+		write := t.WithHeader
+		if heads > from && proposeHeader(rows, from, heads).isContradicted() {
+			write = t.withoutNames
+		}
+		if err := write(b.Job.Limits, rows, from, heads); err != nil {
 			return err
 		}
 		return b.AddTableText(&t)

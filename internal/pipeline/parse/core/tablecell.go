@@ -101,7 +101,7 @@ func integerOrZero(s string) int {
 	return n
 }
 
-func countOf(cells []string, f func(string) bool) int {
+func countOf[T any](cells []T, f func(T) bool) int {
 	n := 0
 	for _, cell := range cells {
 		if f(cell) {

@@ -144,8 +144,9 @@ func widenNames(head, body [][]string) {
 }
 
 // LaidOutTable is [Builder.Table] for a visually formatted table on a page or slide. It also handles sign
-// columns and multi-row headers, and may modify rows.
-func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
+// columns and multi-row headers, and may modify the cells.
+func (b *Builder) LaidOutTable(formatted []TableRow, heads int) error {
+	rows := cellsOf(formatted)
 	signs := hasSignColumns(rows)
 	if signs {
 		joinSigns(rows)
@@ -163,8 +164,8 @@ func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
 		); strings.HasPrefix(unit, "(") &&
 			unitNote.MatchString(unit) { // it does not name the first column
 			row[0] = ""
-			return b.Table(slices.Insert(rows, 0, []string{unit}), heads+1)
+			return b.table(slices.Insert(formatted, 0, TableRow{Cells: []string{unit}}), heads+1)
 		}
 	}
-	return b.Table(rows, heads)
+	return b.table(formatted, heads)
 }

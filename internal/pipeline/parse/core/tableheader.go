@@ -242,9 +242,8 @@ func isKeyValueTable(rows [][]string) bool {
 		countOf(keys, func(k string) bool { return len(k) > 100 }) > 0 {
 		return false
 	}
-	colon := func(s string) bool { return strings.HasSuffix(s, ":") || strings.HasSuffix(s, "：") }
 	switch first := rows[0][1]; {
-	case colon(keys[0]) && !colon(first):
+	case endsInColon(keys[0]) && !endsInColon(first):
 		return true
 	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
 		return false

@@ -18,10 +18,11 @@ const maxDataCellBytes = 400
 
 // htmlTable is a data table, as opposed to a layout table.
 type htmlTable struct {
-	caption string
-	rows    [][]string
-	heads   int  // number of rows that are marked or styled as the header, or core.RowHeaders
-	aligned bool // it only aligns a form or an email, so header detection is skipped
+	caption  string
+	rows     [][]string
+	emphasis [][]core.Emphasis
+	heads    int  // number of rows that are marked or styled as the header, or core.RowHeaders
+	aligned  bool // it only aligns a form or an email, so header detection is skipped
 }
 
 // dataTable reads a data table. It returns false for a layout table, whose content the caller walks like any
@@ -38,6 +39,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 			group, g.Below = tr.Parent, nil // a row span ends with its thead, tbody or tfoot
 		}
 		marks, at := tableRow(&g, tr), len(g.Rows)-1
+		t.emphasis = append(t.emphasis, marks.emphasis)
 		n := core.Filled(g.Rows[at])
 		if (marks.head || n == 0 && t.heads == 0) && t.heads == at {
 			t.heads++
@@ -72,10 +74,10 @@ func addTable(b *core.Builder, t htmlTable) error {
 		return err
 	}
 	if !t.aligned || t.heads != 0 {
-		return b.LaidOutTable(t.rows, t.heads)
+		return b.LaidOutTable(core.TableRows(t.rows, t.emphasis), t.heads)
 	}
 	text := core.TableText{Used: core.UsedColumns(t.rows)}
-	if err := text.WithHeader(b.Job.Limits, t.rows, 0, 0); err != nil {
+	if err := text.WithHeader(b.Job.Limits, core.TableRows(t.rows, nil), 0, 0); err != nil {
 		return err
 	}
 	return b.AddTableText(&text)
@@ -182,17 +184,20 @@ type htmlRowMarks struct {
 	key  bool // the first cell is a row header
 
 	icons int // cells with only an icon, which do not count as a data column
+
+	emphasis []core.Emphasis
 }
 
 // tableRow reads the cells of a row.
 func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 	cells, heads, bold, icons, first, boldRow := 0, 0, 0, 0, false, isBoldElement(tr)
+	var emphasis []core.Emphasis
 	for c := range tr.ChildNodes() {
 		if c.DataAtom != atom.Th && c.DataAtom != atom.Td || isDropped(c) {
 			continue
 		}
 		text, isIcon := cellText(c)
-		g.Cell(text, spanOf(c, "colspan"), spanOf(c, "rowspan"))
+		column := g.Cell(text, spanOf(c, "colspan"), spanOf(c, "rowspan"))
 		if text == "" {
 			continue
 		}
@@ -201,6 +206,7 @@ func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 			icons++
 		}
 		shown := isHead || isAllBold(c, boldRow)
+		emphasis = core.WithEmphasis(emphasis, column, core.Emphasis{Bold: shown})
 		cells++
 		if cells == 1 {
 			first = isHead || strings.HasSuffix(text, ":")
@@ -214,7 +220,13 @@ func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 	}
 	g.EndRow()
 	head := cells > 0 && (heads == cells || tr.Parent.DataAtom == atom.Thead)
-	return htmlRowMarks{head: head, bold: cells > 0 && bold == cells && !first, key: first && !head, icons: icons}
+	return htmlRowMarks{
+		head:     head,
+		bold:     cells > 0 && bold == cells && !first,
+		key:      first && !head,
+		icons:    icons,
+		emphasis: emphasis,
+	}
 }
 
 func isAllBold(n *html.Node, inherited bool) bool {

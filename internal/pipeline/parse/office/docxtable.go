@@ -85,11 +85,7 @@ func (d *docxReader) cell(w *core.XMLWalk, t *officeTable, column int) error {
 	case continuesMerge("vMerge"):
 		t.addMergedDown(across)
 	default:
-		emphasis := d.emphasis.since(before)
-		if docxShaded(props) {
-			emphasis = boldCount{bold: emphasis.bold + emphasis.plain}
-		}
-		t.add(officeCell{body: body, across: across, emphasis: emphasis})
+		t.add(officeCell{body: body, across: across, emphasis: d.emphasis.since(before), shaded: docxShaded(props)})
 	}
 	return d.countText(officeCellCost)
 }

@@ -106,6 +106,8 @@ func (r *odfReader) result() (*pipeline.Parsed, error) {
 			"this OpenDocument file is not a text document, spreadsheet, presentation or drawing; export it as one of these",
 		)
 	}
+
+	r.warnOfHiddenSlides()
 	out := r.b.Done(r.mediaType)
 	out.Metadata, out.Warnings = r.meta, r.warnings
 	out.Title = cmp.Or(r.meta["title"], r.title.styled, r.title.heading)
@@ -223,23 +225,12 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 	if err := r.b.NextPage(); err != nil {
 		return err
 	}
+	if r.styles.resolve("drawing-page", core.Attr(page, "style-name")).visibility == "hidden" {
+		r.hiddenSlides = append(r.hiddenSlides, r.b.Page)
+	}
+
 	rest := r.job.NewBuilder()
-	err := w.Children(func(e xml.StartElement) error {
-		class := core.Attr(e, "class")
-		if class != "title" && class != "subtitle" {
-			return r.block(w, e, rest, odfListPosition{})
-		}
-		words := r.job.NewBuilder()
-		if err := r.aside(w, words); err != nil {
-			return err
-		}
-		if class == "subtitle" {
-			return rest.Heading(2, words.Text.String())
-		}
-		r.title.consider(officeParagraph{text: words.Text.String(), level: 1})
-		return r.b.Heading(1, words.Text.String())
-	})
-	if err != nil {
+	if _, err := r.shapes(w, rest); err != nil {
 		return err
 	}
 	if err := r.pageMargins(page, rest); err != nil {

@@ -19,6 +19,13 @@ type odfStyle struct {
 	display string
 	raised  bool
 	strike  string // style of the line through the text
+
+	background string // of a cell
+	visibility string // of a slide
+}
+
+func (s odfStyle) isShaded() bool {
+	return strings.HasPrefix(s.background, "#") && !strings.EqualFold(s.background, "#ffffff")
 }
 
 const odfNoList = " "
@@ -65,6 +72,9 @@ func odfStyleOf(n *core.XMLNode) odfStyle {
 		parent:  n.Attribute("parent-style-name"),
 		weight:  n.At("text-properties").Attribute("font-weight"),
 		display: cmp.Or(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
+
+		background: n.At("table-cell-properties").Attribute("background-color"),
+		visibility: n.At("drawing-page-properties").Attribute("visibility"),
 	}
 	s.font = strings.TrimRight(
 		cmp.Or(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")),
@@ -130,6 +140,7 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 func (s odfStyle) over(base odfStyle) odfStyle {
 	s.list, s.font, s.raised = cmp.Or(s.list, base.list), cmp.Or(s.font, base.font), s.raised || base.raised
 	s.strike = cmp.Or(s.strike, base.strike)
+	s.background, s.visibility = cmp.Or(s.background, base.background), cmp.Or(s.visibility, base.visibility)
 	s.weight, s.display = cmp.Or(s.weight, base.weight), cmp.Or(s.display, base.display)
 	return s
 }

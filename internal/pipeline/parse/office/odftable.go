@@ -10,7 +10,10 @@ import (
 // table reads a table of a text, slide or chart.
 func (r *odfReader) table(w *core.XMLWalk, e xml.StartElement, b *core.Builder) error {
 	t := officeTable{styled: core.Attr(e, "use-first-row-styles") == "true"}
-	err := odfRows(w, false, func(_ xml.StartElement, header bool) error {
+	err := odfRows(w, false, func(row xml.StartElement, header bool) error {
+		if row.Name.Local == "table-column" {
+			return nil
+		}
 		if err := r.tableRow(w, &t); err != nil {
 			return err
 		}
@@ -23,12 +26,14 @@ func (r *odfReader) table(w *core.XMLWalk, e xml.StartElement, b *core.Builder) 
 	return t.addTo(b)
 }
 
-// odfRows calls row for each row of a table, including those in row groups.
+// odfRows calls row for each column and row of a table, including those in groups.
 func odfRows(w *core.XMLWalk, header bool, row func(e xml.StartElement, header bool) error) error {
 	return w.Children(func(e xml.StartElement) error {
 		switch e.Name.Local {
-		case "table-row", "shapes":
+		case "table-column", "table-row", "shapes":
 			return row(e, header)
+		case "table-header-columns", "table-columns", "table-column-group":
+			return odfRows(w, false, row)
 		case "table-header-rows", "table-rows", "table-row-group":
 			return odfRows(w, header || e.Name.Local == "table-header-rows", row)
 		}
@@ -47,6 +52,7 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 			body:   r.job.NewBuilder(),
 			across: odfCount(e, "number-columns-spanned"),
 			down:   odfCount(e, "number-rows-spanned"),
+			shaded: r.styles.resolve("table-cell", core.Attr(e, "style-name")).isShaded(),
 		}
 		if before := r.emphasis; e.Name.Local == "table-cell" {
 			if err := r.blocks(w, c.body, odfListPosition{}); err != nil {

@@ -43,8 +43,35 @@ func (r *odfReader) sheets(w *core.XMLWalk) error {
 // odsSheet is the state of the sheet that is being read.
 type odsSheet struct {
 	*odfReader
-	book        *workbook
-	row, column int
+	book         *workbook
+	row, column  int
+	columnStyles []string // the default cell style of each column that was declared
+}
+
+// declareColumns reads a table-column element.
+func (s *odsSheet) declareColumns(e xml.StartElement) {
+	first := len(s.columnStyles)
+	for range min(odfCount(e, "number-columns-repeated"), maxColumns-first) {
+		s.columnStyles = append(s.columnStyles, core.Attr(e, "default-cell-style-name"))
+	}
+	if odsIsHidden(e) {
+		s.book.hiddenColumns.add(first, len(s.columnStyles)-1)
+	}
+}
+
+// odsIsHidden reports whether a row or column is collapsed or filtered out.
+func odsIsHidden(e xml.StartElement) bool {
+	return cmp.Or(core.Attr(e, "visibility"), "visible") != "visible"
+}
+
+func (s *odsSheet) emphasisOf(cell xml.StartElement, column int) core.Emphasis {
+	name := core.Attr(cell, "style-name")
+	if name == "" && column < len(s.columnStyles) {
+		name = s.columnStyles[column]
+	}
+
+	style := s.styles.resolve("table-cell", name)
+	return core.Emphasis{Bold: style.weight == "bold", Shaded: style.isShaded()}
 }
 
 func (s *odsSheet) readRow(w *core.XMLWalk) func(xml.StartElement, bool) error {
@@ -52,6 +79,11 @@ func (s *odsSheet) readRow(w *core.XMLWalk) func(xml.StartElement, bool) error {
 		if row.Name.Local == "shapes" {
 			return s.shape(w, row)
 		}
+		if row.Name.Local == "table-column" {
+			s.declareColumns(row)
+			return nil
+		}
+
 		s.book.hasHeader = s.book.hasHeader || header
 		s.column = 0
 		first := len(s.book.cells)
@@ -59,6 +91,9 @@ func (s *odsSheet) readRow(w *core.XMLWalk) func(xml.StartElement, bool) error {
 			return err
 		}
 		times := odfCount(row, "number-rows-repeated")
+		if odsIsHidden(row) {
+			s.book.hiddenRows.add(s.row, s.row+times-1)
+		}
 		for _, c := range s.book.cells[first:] {
 			for i := range s.repeats(times) - 1 {
 				c.row = int32(s.row + 1 + i)
@@ -117,7 +152,7 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 		return nil
 	}
 	for i := range s.repeats(times) {
-		if err := s.book.put(s.row, column+i, content); err != nil {
+		if err := s.book.put(s.row, column+i, content, s.emphasisOf(cell, column+i)); err != nil {
 			return err
 		}
 	}

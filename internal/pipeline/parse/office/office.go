@@ -13,7 +13,8 @@ import (
 
 // officeReader is the state that all readers of this package share: warnings and the text budget.
 type officeReader struct {
-	hasScan bool // see [officeReader.warnOfScan]
+	hasScan      bool  // see [officeReader.warnOfScan]
+	hiddenSlides []int // their page numbers
 
 	job       *core.Job
 	warnings  []string
@@ -40,6 +41,14 @@ func (o *officeReader) warn(warning string) {
 		o.warnings = append(o.warnings, warning)
 	case len(o.warnings) == maxOfficeWarnings:
 		o.warnings = append(o.warnings, "more content was skipped than is listed here")
+	}
+}
+
+// warnOfHiddenSlides names the slides that the show skips. They stay in the text, because they often hold the details.
+func (o *officeReader) warnOfHiddenSlides() {
+	if o.hiddenSlides != nil {
+		pages := pipeline.PageNumbers(o.hiddenSlides)
+		o.warnings = append(o.warnings, "the text of hidden slides is searchable: "+pages)
 	}
 }
 

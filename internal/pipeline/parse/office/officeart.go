@@ -20,6 +20,7 @@ const (
 	artFOPT          = 0xF00B
 	artClientTextbox = 0xF00D
 	artChildAnchor   = 0xF00F
+	artClientAnchor  = 0xF010
 	artClientData    = 0xF011
 	artTertiaryFOPT  = 0xF122
 

@@ -35,6 +35,7 @@ type officeCell struct {
 	column       int // its minimum column
 	across, down int
 	emphasis     boldCount
+	shaded       bool
 }
 
 // officeTable lays out a table, and detects its header from markup and bold text.
@@ -43,6 +44,9 @@ type officeTable struct {
 	heads  int      // leading rows that the file marks as a header
 	styled bool     // its style highlights the first row
 	above  []string // the previous row
+
+	emphasis    [][]core.Emphasis // of Rows
+	rowEmphasis []core.Emphasis
 
 	linkedRows [][]core.LinkedText // the cells with text
 	linkedRow  []core.LinkedText
@@ -74,6 +78,12 @@ func (t *officeTable) add(c officeCell) {
 			t.frame = append(t.frame, contentOf(c.body))
 		}
 	}
+
+	emphasis := core.Emphasis{Bold: c.emphasis.allBold(), Shaded: c.shaded}
+	t.rowEmphasis = core.WithEmphasis(t.rowEmphasis, len(t.Row), emphasis)
+	if c.shaded {
+		c.emphasis = boldCount{bold: c.emphasis.bold + c.emphasis.plain}
+	}
 	if len(t.Row) == 0 {
 		t.lead = c.emphasis
 	} else {
@@ -95,12 +105,13 @@ func (t *officeTable) addMergedDown(across int) {
 func (t *officeTable) finishRow(header bool) {
 	t.EndRow()
 	t.linkedRows, t.linkedRow = append(t.linkedRows, t.linkedRow), nil
+	t.emphasis, t.rowEmphasis = append(t.emphasis, t.rowEmphasis), nil
 
 	last := len(t.Rows) - 1
 	t.above = t.Rows[last]
 	switch {
 	case t.cells == 0 && core.Filled(t.above) > 0:
-		t.Rows = t.Rows[:last]
+		t.Rows, t.emphasis = t.Rows[:last], t.emphasis[:last]
 	case header && t.heads == last:
 		t.heads++
 	}
@@ -137,7 +148,7 @@ func (t *officeTable) header() int {
 func (t *officeTable) addTo(b *core.Builder) error {
 	if t.wide {
 		defer b.LinkTable(b.Text.Len(), t.linkedRows)
-		return b.LaidOutTable(t.Rows, t.header())
+		return b.LaidOutTable(core.TableRows(t.Rows, t.emphasis), t.header())
 	}
 	for _, cell := range t.frame {
 		if err := b.Include(cell, 0); err != nil {

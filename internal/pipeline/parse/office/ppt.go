@@ -20,6 +20,7 @@ const (
 	rtNotes                       = 1008
 	rtEnvironment                 = 1010
 	rtSlidePersistAtom            = 1011
+	rtSlideShowSlideInfoAtom      = 1017
 	rtExternalObjectList          = 1033
 	rtDrawing                     = 1036
 	rtList                        = 2000
@@ -89,6 +90,8 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 		pictures, _ := j.OLE.Read("pictures") // the text does not depend on this stream
 		p.warnOfScanBlips(pictures)
 	}
+
+	p.warnOfHiddenSlides()
 	out := p.b.Done(core.TypePPT)
 	out.Metadata = summary(j.OLE)
 	out.Title = p.title
@@ -245,6 +248,12 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 	}
 	slide := p.object(page.object)
 	p.skipped.cut = p.skipped.cut || slide.kind != rtSlide
+
+	const fHidden = 4
+	if slide.child(rtSlideShowSlideInfoAtom).body.U8(10)&fHidden != 0 {
+		p.hiddenSlides = append(p.hiddenSlides, p.b.Page)
+	}
+
 	if err := (&pptShapeWalk{pptReader: p, texts: page.texts}).read(slide); err != nil {
 		return err
 	}

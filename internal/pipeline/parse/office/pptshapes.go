@@ -2,6 +2,7 @@ package office
 
 import (
 	"cmp"
+	"image"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,7 +51,18 @@ func (s *pptShapeWalk) group(g artRecord, depth int) error {
 			return s.table(cells)
 		}
 	}
+
+	var children []artRecord
 	for r := range g.children() {
+		if r.kind == artSpgrContainer || r.kind == artSpContainer {
+			children = append(children, r)
+		}
+	}
+	if !s.titles && !s.notes && !s.master {
+		children = inSlideOrder(children, s.describe)
+	}
+
+	for _, r := range children {
 		var err error
 		switch r.kind {
 		case artSpgrContainer:
@@ -63,6 +75,47 @@ func (s *pptShapeWalk) group(g artRecord, depth int) error {
 		}
 	}
 	return nil
+}
+
+// describe returns the place and text of a shape or group for [inSlideOrder].
+func (s *pptShapeWalk) describe(shape artRecord) (image.Rectangle, string) {
+	if shape.kind == artSpContainer {
+		return pptPlaceOf(shape), s.bodyText(shape)
+	}
+
+	// The first member of a group has its anchor.
+	var text strings.Builder
+	for member := range shape.children() {
+		if text.Len() <= 2*maxColumnHeading {
+			text.WriteString(s.bodyText(member))
+		}
+	}
+	return pptPlaceOf(shape.child(artSpContainer)), text.String()
+}
+
+// bodyText returns the text of a shape, unless it is a title.
+func (s *pptShapeWalk) bodyText(shape artRecord) string {
+	t := s.textOf(shape)
+	if t.role == pptTitle || t.role == pptCentredTitle {
+		return ""
+	}
+	return strings.TrimSpace(s.plain(t))
+}
+
+// pptPlaceOf reads the anchor of a shape in a group, or the RectStruct or SmallRectStruct of one on the slide.
+func pptPlaceOf(shape artRecord) image.Rectangle {
+	const rectStructBytes = 16
+
+	if a := shape.child(artChildAnchor).body; len(a) > 0 {
+		return image.Rect(a.I32(0), a.I32(4), a.I32(8), a.I32(12))
+	}
+
+	a := shape.child(artClientAnchor).body
+	if len(a) == rectStructBytes {
+		return image.Rect(a.I32(4), a.I32(0), a.I32(8), a.I32(12))
+	}
+	small := func(at int) int { return int(int16(a.U16(at))) }
+	return image.Rect(small(2), small(0), small(4), small(6))
 }
 
 func (s *pptShapeWalk) shape(shape artRecord) error {

@@ -3,6 +3,7 @@ package office
 import (
 	"cmp"
 	"fmt"
+	"image"
 	"slices"
 	"strings"
 
@@ -43,6 +44,8 @@ func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
 	if err := p.skipOnError("document metadata", err); err != nil {
 		return nil, err
 	}
+
+	p.warnOfHiddenSlides()
 	out := p.b.Done(core.TypePPTX)
 	out.Metadata, out.Warnings, out.Title = meta, p.warnings, p.title
 	// PowerPoint writes the title "PowerPoint Presentation" by default.
@@ -151,6 +154,9 @@ func (p *pptxReader) page(part string) (err error) {
 	if err != nil {
 		return err
 	}
+	if !core.XMLTrue(cmp.Or(root.Attribute("show"), "true")) {
+		p.hiddenSlides = append(p.hiddenSlides, p.b.Page)
+	}
 
 	linked, first := slideText(root, p.rels), len(p.b.Blocks)
 	defer func() { core.LinkPage(p.b.Text.String(), p.b.Blocks[first:], linked) }()
@@ -224,7 +230,12 @@ func pptxPlaceholderType(shape *core.XMLNode) string {
 }
 
 func (p *pptxReader) shapes(parent *core.XMLNode) error {
-	for _, n := range parent.Children() {
+	children := parent.Children()
+	if name := parent.LocalName(); !p.notes && (name == "spTree" || name == "grpSp") {
+		children = inSlideOrder(children, p.describe)
+	}
+
+	for _, n := range children {
 		var err error
 		switch n.LocalName() {
 		case "sp":
@@ -245,6 +256,25 @@ func (p *pptxReader) shapes(parent *core.XMLNode) error {
 		}
 	}
 	return nil
+}
+
+// describe returns the place and text of a shape, table or group for [inSlideOrder].
+func (p *pptxReader) describe(shape *core.XMLNode) (place image.Rectangle, text string) {
+	switch shape.LocalName() {
+	case "grpSp":
+		return boxOf(shape.At("grpSpPr", "xfrm"), "off", "ext"), drawingText(shape)
+	case "graphicFrame":
+		// The text of a chart or diagram is in another part. It counts as too long for a heading.
+		unknown := strings.Repeat(" ", 2*maxColumnHeading)
+		return boxOf(shape.At("xfrm"), "off", "ext"), cmp.Or(drawingText(shape), unknown)
+	case "AlternateContent":
+		return p.describe(shape.At("Choice", "sp"))
+	}
+
+	if slices.Contains([]string{"sldNum", "dt", "ftr", "hdr"}, pptxPlaceholderType(shape)) {
+		return image.Rectangle{}, ""
+	}
+	return p.layout.placeOf(shape), drawingText(shape)
 }
 
 func (p *pptxReader) shape(shape *core.XMLNode) error {
@@ -277,6 +307,7 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 				column: column,
 				across: core.XMLInt(cell.Attribute("gridSpan"), 1),
 				down:   core.XMLInt(cell.Attribute("rowSpan"), 1),
+				shaded: pptxShaded(cell),
 			}
 			for _, run := range cell.All("r") {
 				c.emphasis.count(run.At("t").Content(), core.XMLTrue(run.At("rPr").Attribute("b")))
@@ -289,6 +320,13 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 		t.finishRow(false)
 	}
 	return t.addTo(p.b)
+}
+
+func pptxShaded(cell *core.XMLNode) bool {
+	return slices.ContainsFunc(cell.At("tcPr", "solidFill").Children(), func(color *core.XMLNode) bool {
+		isWhite := color.Val() == "bg1" || color.Val() == "lt1" || strings.EqualFold(color.Val(), "ffffff")
+		return !isWhite || color.At("lumMod") != nil
+	})
 }
 
 // comments adds legacy and modern comments, with their replies.

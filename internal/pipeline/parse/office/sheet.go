@@ -11,7 +11,6 @@ import (
 	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
-	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
 // workbook is the state that the spreadsheet readers share. Each visible sheet becomes a page: its name as a
@@ -23,7 +22,7 @@ type workbook struct {
 	shared   []richText     // the shared string table
 	codes    map[int]string // number formats by their id
 	styles   []cellStyle
-	fonts    []core.RunStyle
+	fonts    []cellFont
 	formats  map[int]numberFormat // cache of parsed formats
 	slots    int                  // cells laid out so far, empty ones too
 	margins  *lazyregexp.Regexp
@@ -34,12 +33,15 @@ type workbook struct {
 	asides    []string                // notes, text boxes
 	hasHeader bool                    // the sheet has a filter, so it has a header
 
+	hiddenRows, hiddenColumns hiddenRanges
+
 	sink  func(row, column int, cell core.Cell) error // if set, receives the cell values instead of cells
 	yield func(core.Row) error                        // see [core.Input.Rows]
 }
 
 type sheetCell struct {
 	row, column int32
+	emphasis    core.Emphasis
 	text        string
 	stored      *core.Stored // nil for plain text, and unless the caller wants rows
 }
@@ -155,7 +157,7 @@ func errorCell(code byte) string {
 }
 
 // put sets a cell of the open sheet. Rows and columns count from 0.
-func (w *workbook) put(row, column int, cell core.Cell) error {
+func (w *workbook) put(row, column int, cell core.Cell, emphasis core.Emphasis) error {
 	if !core.HasText(cell.Text) {
 		return nil
 	}
@@ -163,7 +165,7 @@ func (w *workbook) put(row, column int, cell core.Cell) error {
 		return w.sink(row, column, cell)
 	}
 
-	c := sheetCell{row: int32(row), column: int32(column), text: cell.Text}
+	c := sheetCell{row: int32(row), column: int32(column), emphasis: emphasis, text: cell.Text}
 	switch {
 	case w.yield == nil:
 		c.text = withLink(cell.Text, cell.Link)
@@ -230,7 +232,10 @@ func cellName(row, column int) string {
 
 // sheet adds one sheet. read must supply its cells with [workbook.put].
 func (w *workbook) sheet(name string, hidden bool, read func() error) error {
-	defer func() { w.cells, w.merges, w.asides, w.hasHeader = w.cells[:0], nil, nil, false }()
+	defer func() {
+		w.cells, w.merges, w.asides, w.hasHeader = w.cells[:0], nil, nil, false
+		w.hiddenRows, w.hiddenColumns = nil, nil
+	}()
 	if hidden {
 		w.warn(fmt.Sprintf("the hidden sheet %.40q was skipped", name))
 		return nil
@@ -247,6 +252,8 @@ func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 	if w.yield != nil {
 		return w.yieldRows(name)
 	}
+
+	w.warnOfHiddenCells(name)
 	if err := w.table(); err != nil {
 		return err
 	}
@@ -261,18 +268,18 @@ func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 // table adds the cells of the current sheet as a table, without its empty columns.
 func (w *workbook) table() error {
 	l := w.newLayout()
-	t := core.TableText{List: true, Compact: w.b.Job.CompactTables}
+	t := core.TableText{List: w.hasHeader, Compact: w.b.Job.CompactTables}
 	for from, to, n := 0, 0, 0; from < len(w.cells); from, n = to, n+1 {
 		row := w.cells[from].row
 		for to < len(w.cells) && w.cells[to].row == row {
 			to++
 		}
 		if from > 0 && w.cells[from-1].row < row-1 {
-			if err := t.Add(w.job.Limits, nil); err != nil {
+			if err := t.Add(w.job.Limits, core.TableRow{}); err != nil {
 				return err
 			}
 		}
-		if err := t.Add(w.job.Limits, l.row(w.cells[from:to])); err != nil {
+		if err := t.Add(w.job.Limits, l.formattedRow(w.cells[from:to])); err != nil {
 			return err
 		}
 		if w.slots+l.slots > maxSlots {
@@ -285,11 +292,7 @@ func (w *workbook) table() error {
 		}
 	}
 	w.slots += l.slots
-	err := w.b.AddTableText(&t)
-	if t.Guessed && !w.hasHeader {
-		w.warn(textdoc.GuessedHeader)
-	}
-	return err
+	return w.b.AddTableText(&t)
 }
 
 // newLayout sorts the cells of the current sheet by row, and returns their layout.
@@ -328,6 +331,14 @@ type openRange struct {
 func (l *sheetLayout) place(column int32) int {
 	i, _ := slices.BinarySearch(l.columns, column)
 	return i
+}
+
+func (l *sheetLayout) formattedRow(cells []sheetCell) core.TableRow {
+	row := core.TableRow{Cells: l.row(cells)}
+	for _, c := range cells {
+		row.Emphasis = core.WithEmphasis(row.Emphasis, l.place(c.column), c.emphasis)
+	}
+	return row
 }
 
 // row lays out the cells of one row. The text of a vertically merged cell is repeated in each row if it is

@@ -7,8 +7,27 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// cellStyle is the ids of a number format and a font.
-type cellStyle struct{ format, font uint16 }
+// cellStyle is the ids of a number format and a font, and whether the cell has a fill.
+type cellStyle struct {
+	format, font uint16
+	shaded       bool
+}
+
+// lastDefaultFill is the id of the second of the two fills that every XLSX and XLSB file begins with.
+const lastDefaultFill = 1
+
+type cellFont struct {
+	core.RunStyle
+	bold bool
+}
+
+// emphasis returns that of the cells with a style.
+func (w *workbook) emphasis(style int) core.Emphasis {
+	if style < 0 || style >= len(w.styles) {
+		return core.Emphasis{}
+	}
+	return core.Emphasis{Bold: w.font(int(w.styles[style].font)).bold, Shaded: w.styles[style].shaded}
+}
 
 // richText is the text of a cell with its formatted runs marked. The first inherited bytes use the cell's own
 // font.
@@ -19,24 +38,28 @@ type richText struct {
 
 func plainText(text string) richText { return richText{text, len(text)} }
 
-// defineFont reads a font record of XLS or XLSB. These differ in the number of bytes before the superscript
-// field.
-func (w *workbook) defineFont(r *sheetRecord, beforeScript int) error {
+// defineFont reads a font record of XLS or XLSB. These differ in the number of bytes before the weight.
+func (w *workbook) defineFont(r *sheetRecord, beforeWeight int) error {
 	const struck, raised, lowered = 8, 1, 2
+	const minBoldWeight = 600
+
 	r.take(2)
 	flags := r.u16()
-	r.take(beforeScript)
+	r.take(beforeWeight)
+	weight := r.u16()
 	script := r.u16()
-	return appendBounded(&w.fonts, core.RunStyle{
+
+	style := core.RunStyle{
 		Struck:  flags&struck != 0,
 		Raised:  script == raised,
 		Lowered: script == lowered,
-	})
+	}
+	return appendBounded(&w.fonts, cellFont{style, weight >= minBoldWeight})
 }
 
-func (w *workbook) font(id int) core.RunStyle {
+func (w *workbook) font(id int) cellFont {
 	if id < 0 || id >= len(w.fonts) {
-		return core.RunStyle{}
+		return cellFont{}
 	}
 	return w.fonts[id]
 }
@@ -56,7 +79,7 @@ func (w *workbook) withRuns(text string, runs core.Octets) richText {
 		if len(runs) >= 8 {
 			to = max(from, min(runs.U16(4), to))
 		}
-		line.Add(string(utf16.Decode(units[from:to])), w.font(runs.U16(2)))
+		line.Add(string(utf16.Decode(units[from:to])), w.font(runs.U16(2)).RunStyle)
 		from = to
 	}
 	return richText{line.String(), inherited}

@@ -16,7 +16,8 @@ type sheetML struct {
 	*workbook
 	walk   *core.XMLWalk
 	meta   map[string]string
-	byName map[string]int // styles
+	byName map[string]int  // styles
+	bold   map[string]bool // by style
 }
 
 // ParseSpreadsheetML reads a file whose root is the element Workbook of the namespace
@@ -27,6 +28,7 @@ func ParseSpreadsheetML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		walk:     j.NewXMLWalk(strings.NewReader(t.Text)),
 		meta:     map[string]string{},
 		byName:   map[string]int{},
+		bold:     map[string]bool{},
 	}
 	s.walk.Dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // decoded already
 	s.styles = []cellStyle{{}}
@@ -68,7 +70,11 @@ func (s *sheetML) style(e xml.StartElement) error {
 	}
 	name := core.Attr(e, "ID")
 	s.byName[name] = s.byName[core.Attr(e, "Parent")]
+	s.bold[name] = s.bold[core.Attr(e, "Parent")]
 	return s.walk.Children(func(e xml.StartElement) error {
+		if e.Name.Local == "Font" {
+			s.bold[name] = core.XMLTrue(core.Attr(e, "Bold"))
+		}
 		if e.Name.Local == "NumberFormat" && len(s.styles) < maxCodes {
 			id := len(s.styles)
 			s.defineFormat(id, namedNumberFormat(core.Attr(e, "Format")))
@@ -127,12 +133,25 @@ func (s *sheetML) worksheet(sheet xml.StartElement) error {
 }
 
 func (s *sheetML) rows() error {
-	row := 0
+	row, lastColumn := 0, 0
 	return s.walk.Children(func(r xml.StartElement) error {
+		isHidden, span := core.XMLTrue(core.Attr(r, "Hidden")), core.XMLInt(core.Attr(r, "Span"), 0)
+		if r.Name.Local == "Column" {
+			first := core.XMLInt(core.Attr(r, "Index"), lastColumn+1)
+			lastColumn = first + span
+			if isHidden {
+				s.hiddenColumns.add(first-1, lastColumn-1)
+			}
+		}
 		if r.Name.Local != "Row" {
 			return nil
 		}
+
 		row = core.XMLInt(core.Attr(r, "Index"), row+1)
+		if isHidden {
+			s.hiddenRows.add(row-1, row-1+span)
+		}
+
 		column := 0
 		err := s.walk.Children(func(c xml.StartElement) error {
 			column = core.XMLInt(core.Attr(c, "Index"), column+1)
@@ -147,7 +166,7 @@ func (s *sheetML) rows() error {
 			column += across
 			return err
 		})
-		row += core.XMLInt(core.Attr(r, "Span"), 0)
+		row += span
 		return err
 	})
 }
@@ -170,7 +189,7 @@ func (s *sheetML) cell(c xml.StartElement, row, column int, style string) error 
 			cell.Text = boolCell(core.XMLTrue(text))
 		}
 		valued = true
-		return errors.Join(err, s.put(row, column, cell))
+		return errors.Join(err, s.put(row, column, cell, core.Emphasis{Bold: s.bold[style]}))
 	})
 	if !valued && core.Attr(c, "Formula") != "" {
 		s.warn(warnNoResults)

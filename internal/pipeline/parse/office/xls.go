@@ -25,6 +25,7 @@ const (
 	biffContinue       = 0x3C
 	biffCodePage       = 0x42
 	biffObj            = 0x5D
+	biffColInfo        = 0x7D
 	biffBoundSheet     = 0x85
 	biffAutoFilterInfo = 0x9D
 	biffMulRk          = 0xBD
@@ -38,6 +39,7 @@ const (
 	biffLabel          = 0x204
 	biffBoolErr        = 0x205
 	biffString         = 0x207
+	biffRow            = 0x208
 	biffRk             = 0x27E
 	biff4Formula       = 0x406
 	biffFormat         = 0x41E
@@ -200,11 +202,12 @@ func (x *xlsReader) global(r *sheetRecord) error {
 	case biffFont:
 		const unusedID = 4
 		if len(x.fonts) == unusedID {
-			x.fonts = append(x.fonts, core.RunStyle{})
+			x.fonts = append(x.fonts, cellFont{})
 		}
-		return x.defineFont(r, 4)
+		return x.defineFont(r, 2)
 	case biffXF:
-		return appendBounded(&x.styles, cellStyle{font: uint16(r.u16()), format: uint16(r.u16())})
+		shaded := !x.biff5 && core.Octets(r.data).U8(17)>>2 != 0 // fls, the fill pattern
+		return appendBounded(&x.styles, cellStyle{font: uint16(r.u16()), format: uint16(r.u16()), shaded: shaded})
 	case biffBoundSheet:
 		const macros = 6
 		if at, state, kind := r.i32(), r.u8(), r.u8(); kind != macros {
@@ -226,15 +229,16 @@ func (x *xlsReader) global(r *sheetRecord) error {
 func (x *xlsReader) inSheet(r *sheetRecord) error {
 	switch r.kind {
 	case biffLabelSst, biffLabel, biffRString, biffNumber, biffRk, biffBoolErr, biffFormula, biff4Formula:
-		row, column := r.u16(), r.u16()
-		x.resultAt = sheetCell{row: int32(row), column: int32(column)}
-		return x.put(row, column, x.cell(r))
+		row, column, style := r.u16(), r.u16(), r.u16()
+		x.resultAt = sheetCell{row: int32(row), column: int32(column), emphasis: x.emphasis(style)}
+		return x.put(row, column, x.cell(r, style), x.emphasis(style))
 	case biffString:
-		return x.put(int(x.resultAt.row), int(x.resultAt.column), core.Cell{Text: x.text(r, r.u16())})
+		at := x.resultAt
+		return x.put(int(at.row), int(at.column), core.Cell{Text: x.text(r, r.u16())}, at.emphasis)
 	case biffMulRk:
 		for row, column := r.u16(), r.u16(); len(r.data) >= 6; column++ {
 			style := r.u16()
-			if err := x.put(row, column, x.number(r.rk(), style)); err != nil {
+			if err := x.put(row, column, x.number(r.rk(), style), x.emphasis(style)); err != nil {
 				return err
 			}
 		}
@@ -247,6 +251,16 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 				return err
 			}
 		}
+	case biffRow:
+		const fDyZero = 0x20
+		if row := core.Octets(r.data); row.U8(12)&fDyZero != 0 {
+			x.hiddenRows.add(row.U16(0), row.U16(0))
+		}
+	case biffColInfo:
+		const fHidden = 1
+		if columns := core.Octets(r.data); columns.U8(8)&fHidden != 0 {
+			x.hiddenColumns.add(columns.U16(0), columns.U16(2))
+		}
 	case biffAutoFilterInfo:
 		x.hasHeader = true
 	default:
@@ -255,9 +269,8 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 	return nil
 }
 
-// cell reads the part of a cell record after its row and column.
-func (x *xlsReader) cell(r *sheetRecord) core.Cell {
-	style := r.u16()
+// cell reads the part of a cell record after its row, column and style.
+func (x *xlsReader) cell(r *sheetRecord, style int) core.Cell {
 	switch r.kind {
 	case biffLabelSst:
 		return core.Cell{Text: x.styled(x.sharedText(r.i32()), style)}

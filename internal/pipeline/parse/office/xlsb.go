@@ -30,6 +30,7 @@ const (
 	brtFont              = 43
 	brtFmt               = 44
 	brtXF                = 47
+	brtColInfo           = 60
 	brtCellRString       = 62
 	brtWbProp            = 153
 	brtBundleSh          = 156
@@ -117,12 +118,13 @@ func (x xlsbReader) cellStyles(part string) error {
 		case r.kind == brtFmt:
 			x.defineFormat(r.u16(), r.wide())
 		case r.kind == brtFont:
-			return x.defineFont(r, 2)
+			return x.defineFont(r, 0)
 		case r.kind == brtBeginCellXFs, r.kind == brtEndCellXFs:
 			ofCells = r.kind == brtBeginCellXFs
 		case r.kind == brtXF && ofCells:
+			shaded := core.Octets(r.data).U16(6) > lastDefaultFill
 			r.take(2)
-			return appendBounded(&x.styles, cellStyle{format: uint16(r.u16()), font: uint16(r.u16())})
+			return appendBounded(&x.styles, cellStyle{format: uint16(r.u16()), font: uint16(r.u16()), shaded: shaded})
 		}
 		return nil
 	})
@@ -152,13 +154,23 @@ func (x xlsbReader) sheetCells(part string) error {
 	return x.records(part, func(r *sheetRecord) error {
 		switch {
 		case r.kind == brtRowHdr:
+			const fDyZero = 0x10
+			isHidden := core.Octets(r.data).U8(11)&fDyZero != 0
 			row, column = r.i32(), -1
+			if isHidden {
+				x.hiddenRows.add(row, row)
+			}
+		case r.kind == brtColInfo:
+			const fHidden = 1
+			if columns := core.Octets(r.data); columns.U8(16)&fHidden != 0 {
+				x.hiddenColumns.add(columns.I32(0), columns.I32(4))
+			}
 		case r.kind <= brtFmlaError, r.kind == brtCellRString:
 			column = r.i32()
-			return x.put(row, column, x.cell(r, r.kind))
+			return x.putCell(row, column, r, r.kind)
 		case r.kind < brtSSTItem:
 			column++
-			return x.put(row, column, x.cell(r, r.kind-brtShortBlank+brtCellBlank))
+			return x.putCell(row, column, r, r.kind-brtShortBlank+brtCellBlank)
 		case r.kind == brtMergeCell:
 			return appendBounded(&x.merges, cellRange{
 				top:    int32(r.i32()),
@@ -179,9 +191,13 @@ func (x xlsbReader) sheetCells(part string) error {
 	})
 }
 
-// cell reads the part of a cell record after its column.
-func (x xlsbReader) cell(r *sheetRecord, kind int) core.Cell {
+// putCell reads the part of a cell record after its column.
+func (x xlsbReader) putCell(row, column int, r *sheetRecord, kind int) error {
 	style := r.i32() & 0xFFFFFF
+	return x.put(row, column, x.cell(r, kind, style), x.emphasis(style))
+}
+
+func (x xlsbReader) cell(r *sheetRecord, kind, style int) core.Cell {
 	switch kind {
 	case brtCellRk:
 		return x.number(r.rk(), style)

@@ -124,9 +124,12 @@ func (x xlsxReader) cellStyles(part string) error {
 	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, list xml.StartElement) error {
 		if list.Name.Local == "fonts" {
 			return w.Children(func(xml.StartElement) error {
-				var font core.RunStyle
+				var font cellFont
 				err := w.Children(func(e xml.StartElement) error {
-					setRunStyle(&font, e)
+					setRunStyle(&font.RunStyle, e)
+					if e.Name.Local == "b" {
+						font.bold = core.XMLTrue(cmp.Or(core.Attr(e, "val"), "true"))
+					}
 					return nil
 				})
 				return errors.Join(err, appendBounded(&x.fonts, font))
@@ -141,7 +144,11 @@ func (x xlsxReader) cellStyles(part string) error {
 				x.defineFormat(id, core.Attr(e, "formatCode"))
 				return nil
 			}
-			return appendBounded(&x.styles, cellStyle{uint16(id), uint16(core.XMLInt(core.Attr(e, "fontId"), 0))})
+			return appendBounded(&x.styles, cellStyle{
+				format: uint16(id),
+				font:   uint16(core.XMLInt(core.Attr(e, "fontId"), 0)),
+				shaded: core.XMLInt(core.Attr(e, "fillId"), 0) > lastDefaultFill,
+			})
 		})
 	})
 }
@@ -224,6 +231,13 @@ func (x xlsxReader) sheetCells(part string) error {
 		switch e.Name.Local {
 		case "row":
 			row, column = core.XMLInt(core.Attr(e, "r"), row+2)-1, -1
+			if core.XMLTrue(core.Attr(e, "hidden")) || core.Attr(e, "ht") == "0" {
+				x.hiddenRows.add(row, row)
+			}
+		case "col":
+			if core.XMLTrue(core.Attr(e, "hidden")) || core.Attr(e, "width") == "0" {
+				x.hiddenColumns.add(core.XMLInt(core.Attr(e, "min"), 0)-1, core.XMLInt(core.Attr(e, "max"), 0)-1)
+			}
 		case "c":
 			column++
 			if r, c, ok := cellAddress(core.Attr(e, "r")); ok {
@@ -233,7 +247,7 @@ func (x xlsxReader) sheetCells(part string) error {
 			if err != nil {
 				return err
 			}
-			return x.put(row, column, cell)
+			return x.put(row, column, cell, x.emphasis(core.XMLInt(core.Attr(e, "s"), 0)))
 		case "mergeCell":
 			if ref := core.Attr(e, "ref"); strings.Contains(ref, ":") {
 				if cells, ok := parseRange(ref); ok {

@@ -43,7 +43,7 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		if j.In.Rows != nil {
 			err = j.In.Rows(core.Row{Separator: sep, Number: r.rows, Cells: row})
 		} else {
-			err = table.Add(j.Limits, row)
+			err = table.Add(j.Limits, core.TableRow{Cells: row})
 		}
 		if err != nil {
 			return nil, err

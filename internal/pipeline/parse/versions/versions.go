@@ -18,6 +18,7 @@ const (
 	sheets   = 1
 	csv      = 1
 	html     = 1
+	markup   = 1 // Org, reStructuredText, AsciiDoc and TeX
 	markdown = 0
 	text     = 0 // all other text formats
 	mail     = 0 // without attachments
@@ -41,17 +42,19 @@ func Of(mediaType string) int {
 		return csv
 	case core.TypeHTML, core.TypeEPUB, "application/enex+xml":
 		return html
+	case core.TypeOrg, core.TypeRST, core.TypeAsciiDoc, core.TypeTeX:
+		return markup
 	case core.TypeMarkdown:
 		return markdown
 	case core.TypePlain, core.TypeCode, core.TypeJSON, core.TypeJSONL, core.TypeXML, core.TypeNotebook, core.TypeVTT,
-		core.TypeSRT, core.TypeCalendar, core.TypeVCard, core.TypeOrg, core.TypeRST, core.TypeAsciiDoc, core.TypeTeX:
+		core.TypeSRT, core.TypeCalendar, core.TypeVCard:
 		return text
 
 	// The sum rises with the reader of anything that the file may contain.
 	case core.TypeMHTML:
 		return mail + html
 	case core.TypeMail, core.TypeMbox, core.TypeMSG:
-		return mail + pdf + word + slides + sheets + csv + html + markdown + text
+		return mail + pdf + word + slides + sheets + csv + html + markup + markdown + text
 	}
 	return 0
 }

@@ -37,6 +37,7 @@ var readers = map[string]struct {
 	"sheets":   {sheets, "office"},
 	"csv":      {csv, "textdoc charsetguess"},
 	"html":     {html, "htmldoc charsetguess"},
+	"markup":   {markup, "textdoc charsetguess"},
 	"markdown": {markdown, "textdoc charsetguess ../frontmatter"},
 	"text":     {text, ". textdoc charsetguess"},
 	"mail":     {mail, "mail"},
