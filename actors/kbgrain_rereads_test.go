@@ -2,6 +2,7 @@ package actors_test
 
 import (
 	"context"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"io"
 	"slices"
 	"strings"
@@ -144,5 +145,41 @@ func TestAReindexWithoutOCRKeepsTheTextOfScans_K10(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.wantReaders(2, 0, 0)
 		c.wantTexts("digits 7777", "lease scanned")
+	})
+}
+
+func TestHiddenOutdatedDocumentsAreNotCounted_K10_INV17(t *testing.T) {
+	withUpgradedKB(t, func(t *testing.T, c *client) {
+		onlyAnn := []*granaryv1.AllowList{{Principals: []string{"user:ann"}}}
+		hide := &granaryv1.UpdateDocumentRequest{
+			Document:   &granaryv1.Document{Name: "digits", Access: &granaryv1.AccessRule{Allow: onlyAnn}},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+		}
+		update := &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: hide}
+		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: update}); err != nil {
+			t.Fatal(err)
+		}
+
+		asVisitor := func(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+			m.Header = &nodev1.Header{Tenant: tenant, Internal: true, AsUser: &nodev1.Reader{}}
+			reply, err := c.call(m)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return reply
+		}
+
+		get := &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}
+		status := asVisitor(&nodev1.KnowledgeBaseCall{Operation: get}).GetKnowledgeBase().GetReaders()
+		list := &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{
+			ReaderState: granaryv1.ReaderState_READER_STATE_OUTDATED,
+			Count:       true,
+		}}
+		page := asVisitor(&nodev1.KnowledgeBaseCall{Operation: list}).GetDocuments()
+
+		cost := page.GetReprocessingCost()
+		if status.GetOutdatedCount() != 3 || len(page.GetDocuments()) != 3 || cost.GetDocumentCount() != 3 {
+			t.Errorf("a visitor gets %v and %v", status, page)
+		}
 	})
 }

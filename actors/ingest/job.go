@@ -132,7 +132,12 @@ func (j *Job) process(ctx context.Context) error {
 			return err
 		}
 		if isSame {
-			j.Report(&UnchangedReport{RunID: j.id(), Content: input.content, FrontMatter: input.frontMatter})
+			j.Report(&UnchangedReport{
+				RunID:       j.id(),
+				Compared:    j.Doc.Live.Attempt,
+				Content:     input.content,
+				FrontMatter: input.frontMatter,
+			})
 			return nil
 		}
 	}

@@ -71,6 +71,7 @@ type IndexedReport struct {
 // UnchangedReport ends a reread that has given the chunks of the searchable version.
 type UnchangedReport struct {
 	RunID
+	Compared    string // attempt of the searchable version
 	Content     kb.Content
 	FrontMatter kb.FrontMatter
 }

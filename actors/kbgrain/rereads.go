@@ -44,7 +44,12 @@ func (r *runner) hasRoomForReread() bool {
 
 func (r *runner) receiveUnchanged(m *ingest.UnchangedReport) {
 	events, err := r.kb.Documents.SameChunksRead(m.Doc, m.Version, m.Attempt, m.Content)
-	if err == nil {
+	switch {
+	case err != nil:
+	case r.kb.Document(m.Doc).Live.Attempt != m.Compared:
+		// Another generation serves by now, so the next run compares with that.
+		events = []kb.Event{&kb.DocumentPaused{ID: m.Doc, Version: m.Version}}
+	default:
 		events = append(r.kb.Documents.SetFrontMatter(m.Doc, m.FrontMatter), events...)
 	}
 	r.recordOutcome(m.RunID, "chunk", events, err, nil)

@@ -154,7 +154,7 @@ func fileOf(d *kb.Document) *file {
 		name:       nameOfFile(d),
 		blob:       d.Live.Blob,
 		mediaType:  d.Live.MediaType,
-		isOutdated: d.Live.Version != d.Version,
+		isOutdated: d.Live.Version != d.Version && !d.Reread.Pending,
 	}
 	if !f.isOutdated {
 		f.blob = cmp.Or(f.blob, d.Source.Blob)

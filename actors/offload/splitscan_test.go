@@ -35,9 +35,9 @@ func (n *testNode) readBook(ctx context.Context, r ParseRequest) (*pipeline.Pars
 	}
 
 	if r.Scan.AllowsPart() {
-		return &pipeline.Parsed{MediaType: "application/pdf", ScanPart: part}, nil
+		return &pipeline.Parsed{MediaType: "application/pdf", ScanPart: part, OCRResults: part.ByPicture}, nil
 	}
-	return &pipeline.Parsed{Pages: len(part.ByPicture) + len(r.Scan.Known.ByPicture)}, nil
+	return &pipeline.Parsed{Pages: len(part.ByPicture) + len(r.Scan.Known.ByPicture), OCRResults: part.ByPicture}, nil
 }
 
 // parseBook returns the number of pages with text, and the simulated time that they took.
@@ -61,6 +61,9 @@ func (c *testCluster) parseBook(t *testing.T, sparePermits int) (pages int, took
 	})
 	if err != nil || len(borrowed) > 0 {
 		t.Fatalf("error %v, and %d permits were not returned", err, len(borrowed))
+	}
+	if len(parsed.OCRResults) != parsed.Pages {
+		t.Errorf("the owner can store the results for %d of %d pages", len(parsed.OCRResults), parsed.Pages)
 	}
 	return parsed.Pages, time.Since(began)
 }

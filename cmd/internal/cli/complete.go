@@ -34,6 +34,7 @@ func flagValues() map[string][]string {
 		"log-level":        {"debug", "info", "warn", "error"},
 		"matching":         cmdutil.EnumValues(granaryv1.Matching(0).Descriptor()),
 		"on-duplicate":     cmdutil.EnumValues(granaryv1.OnDuplicate(0).Descriptor()),
+		"reader":           cmdutil.EnumValues(granaryv1.ReaderState(0).Descriptor()),
 		"role":             roleNames(),
 		"roles":            {"gateway", "host"},
 		"says":             cmdutil.EnumValues(granaryv1.FeedbackKind(0).Descriptor()),

@@ -33,7 +33,7 @@ func full(n int) settings.Config {
 			Hidden:     ptr(fmt.Sprint("cost", n)),
 			NextHidden: ptr(fmt.Sprint("margin", n)),
 		},
-		Figures: settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n)},
+		Figures: settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n), OCR: ptr(n%2 == 0)},
 		Vision:  settings.VisionConfig{Pages: ptr(settings.VisionPages(1 + n%3)), MaxPages: ptr(20 + n)},
 		Retrieval: settings.RetrievalConfig{
 			Mode:                ptr(settings.SearchMode(1 + n%3)),
@@ -105,7 +105,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 8+34 {
+	if len(paths) != 8+35 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {

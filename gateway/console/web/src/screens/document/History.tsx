@@ -36,7 +36,7 @@ function VersionCard({ version, document }: { version: Version; document: Docume
   const facts = [
     tries && count(tries, "attempt"),
     last.details.chunks && count(Number(last.details.chunks), "chunk"),
-    last.type === "document.unchanged" && "page unchanged",
+    last.type === "document.unchanged" && "text unchanged",
   ].filter(Boolean);
   const about = (
     <>
