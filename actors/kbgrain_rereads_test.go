@@ -2,13 +2,14 @@ package actors_test
 
 import (
 	"context"
-	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"io"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/internal/domain/kb"

@@ -32,7 +32,7 @@ func (j *Job) checkLoss(ctx context.Context, parsed *pipeline.Parsed, chunks []p
 	}
 
 	// Releases up to 0.7.0 did not record whether a text came from OCR, so the texts are compared.
-	if parsed.LacksOCR && !warnsOf(j.Doc.Live.Warnings, core.NeedsOCR) {
+	if parsed.LacksOCR && mayHaveOCR(j.Doc.Live.Content) {
 		old, err := j.liveChunks(ctx)
 		if err != nil {
 			return err
@@ -50,6 +50,14 @@ func (j *Job) checkLoss(ctx context.Context, parsed *pipeline.Parsed, chunks []p
 		return core.Failf(reasonNoText, "no text was found when the source was parsed again")
 	}
 	return nil
+}
+
+// mayHaveOCR is false for a text that a server without OCR has read, and that had no stored results either.
+func mayHaveOCR(c kb.Content) bool {
+	// All releases have this part of [core.NeedsOCR] in common.
+	const advice = "install tesseract (Debian: tesseract-ocr) or set ocr.url"
+
+	return c.HasOCR || !warnsOf(c.Warnings, advice)
 }
 
 func warnsOf(warnings []string, text string) bool {

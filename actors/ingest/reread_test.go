@@ -5,6 +5,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 func TestOnlyMissingWordsCountAsLost_K10(t *testing.T) {
@@ -20,6 +21,18 @@ func TestOnlyMissingWordsCountAsLost_K10(t *testing.T) {
 	} {
 		if got := losesWords(c.before, c.after, c.withNumbers); got != c.want {
 			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestTheAdviceToInstallOCRShowsThatATextHasNone_K10(t *testing.T) {
+	const earlierWording = "this needs OCR: an operator can install tesseract (Debian: tesseract-ocr) or set ocr.url"
+
+	for _, warning := range []string{core.NeedsOCR, earlierWording} {
+		for _, hasResults := range []bool{false, true} {
+			if got := mayHaveOCR(kb.Content{Warnings: []string{warning}, HasOCR: hasResults}); got != hasResults {
+				t.Errorf("%q, stored results %t: %t", warning, hasResults, got)
+			}
 		}
 	}
 }
