@@ -64,7 +64,7 @@ func (k *KB) WaitFinal(ctx context.Context) error {
 func (k *KB) waitFor(ctx context.Context, w *waiting, documents []*granaryv1.Document) error {
 	for _, d := range documents {
 		w.left[d.GetName()] = d
-		w.settle(d.GetName(), d.GetVersion(), d.GetState(), d.GetError())
+		w.handleDocument(d)
 	}
 	if len(w.left) == 0 {
 		return nil
@@ -90,6 +90,10 @@ type waiting struct {
 	left   map[string]*granaryv1.Document
 	failed []error
 	empty  []string // documents without text, which may be archives
+}
+
+func (w *waiting) handleDocument(d *granaryv1.Document) {
+	w.settle(d.GetName(), d.GetVersion(), documents.AwaitedState(d), d.GetError())
 }
 
 func (w *waiting) handleEvent(e *granaryv1.Event) {
@@ -126,7 +130,7 @@ func (w *waiting) settle(name string, version int64, state granaryv1.DocumentSta
 func (k *KB) reread(ctx context.Context, w *waiting) error {
 	current, err := k.client.documentCalls().Reread(ctx, k.ID, slices.Collect(maps.Values(w.left)))
 	for _, d := range current {
-		w.settle(d.GetName(), d.GetVersion(), d.GetState(), d.GetError())
+		w.handleDocument(d)
 	}
 	return err
 }

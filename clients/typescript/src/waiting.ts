@@ -1,6 +1,6 @@
 import { ProcessingFailed } from "./errors.js";
 import type { Added } from "./kb.js";
-import { type DocumentError, DocumentState, type Event } from "./v1.js";
+import { type DocumentError, DocumentState, type Event, ReaderState } from "./v1.js";
 
 const well = [DocumentState.READY, DocumentState.READY_EMPTY];
 const ends = [...well, DocumentState.FAILED, DocumentState.CANCELLED, DocumentState.DELETING];
@@ -15,7 +15,9 @@ export class Waiting {
   ) {
     this.left = new Map(added.map((one) => [one.document.name, one]));
     for (const { document } of added) {
-      this.settle(document.name, document.version, document.state, document.error);
+      // Reprocessing an outdated document may take days, and the same source is searchable already.
+      const state = document.readerState === ReaderState.REPROCESSING ? DocumentState.READY : document.state;
+      this.settle(document.name, document.version, state, document.error);
     }
   }
 

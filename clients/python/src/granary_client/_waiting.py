@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from ._sources import Added
 from .errors import ProcessingFailed
-from .v1 import DocumentError, DocumentState, Event
+from .v1 import DocumentError, DocumentState, Event, ReaderState
 
 _WELL = (DocumentState.READY, DocumentState.READY_EMPTY)
 _ENDS = (*_WELL, DocumentState.FAILED, DocumentState.CANCELLED, DocumentState.DELETING)
@@ -19,7 +19,10 @@ class Waiting:
         self.left = {one.document.name: one for one in added.values()}
         self.failures: dict[str, Exception] = {}
         for one in added.values():
-            self._settle(one.document.name, one.document.version, one.document.state, one.document.error)
+            # Reprocessing an outdated document may take days, and the same source is searchable already.
+            is_reprocessed = one.document.reader_state == ReaderState.REPROCESSING
+            state = DocumentState.READY if is_reprocessed else one.document.state
+            self._settle(one.document.name, one.document.version, state, one.document.error)
 
     def see(self, event: Event) -> None:
         """Updates the documents from an event."""

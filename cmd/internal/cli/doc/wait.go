@@ -81,7 +81,7 @@ func statusFromEvent(msg *granaryv1.WatchEventsResponse) versionStatus {
 func statusFromDocument(d *granaryv1.Document) versionStatus {
 	return versionStatus{
 		version:   d.GetVersion(),
-		state:     d.GetState(),
+		state:     documents.AwaitedState(d),
 		unchanged: d.GetUnchanged(),
 		err:       d.GetError(),
 		warnings:  d.GetWarnings(),

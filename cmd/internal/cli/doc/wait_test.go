@@ -34,6 +34,19 @@ func TestAnEarlierVersionDoesNotEndTheWait(t *testing.T) {
 	}
 }
 
+func TestASyncDoesNotWaitForOutdatedDocuments_K10(t *testing.T) {
+	w := newWaiter(nil, "handbook", newDisplay(&output.Printer{Out: io.Discard, Err: io.Discard}))
+	w.expect("a.pdf", addition{duplicate: true, document: &granaryv1.Document{
+		Name:        "a",
+		State:       granaryv1.DocumentState_DOCUMENT_STATE_QUEUED,
+		ReaderState: granaryv1.ReaderState_READER_STATE_REPROCESSING,
+	}})
+
+	if w.remaining() != 0 || w.ready != 1 {
+		t.Errorf("%d remain, and %d are ready", w.remaining(), w.ready)
+	}
+}
+
 func TestADeletionEndsTheWait_B4(t *testing.T) {
 	doc := &granaryv1.Document{Name: "a", Version: 2, CreateTime: &timestamppb.Timestamp{Seconds: 10}}
 
