@@ -120,6 +120,7 @@ func checkSeventh(t *testing.T, s *server, release, fixture string) {
 	}
 	s.checkProvisioning()
 	s.checkRedaction()
+	checkOutdated(t, s)
 
 	// The release read 10% as 10. Queries and the filters of keys rely on that, so another import keeps the scale.
 	s.run("acme", "doc", "import", "mill", workbookPath(), "--wait")
@@ -144,5 +145,24 @@ func (s *server) checkRedaction() {
 	}
 	if !strings.Contains(events.String(), `"town8"`) {
 		s.t.Error("the journal lacks a record that was not erased")
+	}
+}
+
+// checkOutdated reprocesses a CSV file that the release has read (K10).
+func checkOutdated(t *testing.T, s *server) {
+	const sum = `SELECT SUM(Tons) FROM "harvest.csv"`
+	before := s.run("acme", "sql", "mill", sum)
+
+	cost, _, code := s.try("acme", nil, "doc", "reprocess", "mill", "--outdated")
+	if code != 2 || cost != "outdated   1 document\n" {
+		t.Errorf("without --yes, the exit code is %d, and the cost:\n%s", code, cost)
+	}
+	if doc := s.run("acme", "doc", "get", "mill", "harvest"); !strings.Contains(doc, "outdated") {
+		t.Errorf("the file is not outdated:\n%s", doc)
+	}
+
+	s.run("acme", "doc", "reprocess", "mill", "--outdated", "--yes", "--wait")
+	if after := s.run("acme", "sql", "mill", sum); after != before {
+		t.Errorf("the sum of the declared table was\n%s\nand is\n%s", before, after)
 	}
 }

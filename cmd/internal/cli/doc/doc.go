@@ -85,7 +85,11 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
 	folder := cmd.Flags().String("folder", "", "list only the documents in this `folder` and its subfolders")
 	withWarnings := cmd.Flags().Bool("with-warnings", false, "list only documents with warnings, and show those")
-	reader := cmd.Flags().String("reader", "", "filter by the `state` after an upgrade: outdated, reprocessing or changed")
+	reader := cmd.Flags().String(
+		"reader",
+		"",
+		"filter by the `state` after an upgrade: outdated, reprocessing or changed",
+	)
 	orderBy := cmd.Flags().String(
 		"sort",
 		"",
@@ -221,6 +225,7 @@ func printDocument(o *output.Printer, d *granaryv1.Document) {
 		{"waiting", output.WaitText(d.GetWaitReason(), d.GetWaitUntil())},
 		{"error", output.ErrorText(d.GetError())},
 		{"searchable", searchable},
+		{"text", readerStateText(d)},
 		{"chunks", fmt.Sprintf("%d, %d with vectors", d.GetChunkCount(), d.GetEmbeddedChunkCount())},
 		{"pages", pages},
 		{"bytes", o.Size(d.GetSizeBytes())},

@@ -3,6 +3,7 @@ package doc
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -71,7 +72,12 @@ func (f *outdatedFlags) run(ctx context.Context, s *cmdutil.Session, out *output
 
 	pending := int(started.GetChangedCount()) + int(base.GetReaders().GetReprocessingCount())
 	if f.wait {
-		return r.awaitResult(ctx)
+		err := r.awaitResult(ctx)
+		if err != nil && ctx.Err() != nil {
+			note := fmt.Sprintf("the server continues; to stop it: granary doc reprocess %s --outdated --cancel", kb)
+			return &cmdutil.Failure{Message: "interrupted", Notes: []string{note}, Cause: err}
+		}
+		return err
 	}
 	return out.Show(started, nil, func() {
 		if pending > 0 {
@@ -120,10 +126,26 @@ func (r outdatedRun) printCost(cost *granaryv1.ReprocessingCost, base *granaryv1
 		r.out.Printf("%-11s%s\n", label, fmt.Sprintf(format, args...))
 	}
 
-	line("outdated", "%s with %s", count(cost.GetDocumentCount(), "document"), count(cost.GetPageCount(), "page"))
-	line("OCR", "only for scans and pictures of text, on up to %s and in %s",
-		count(cost.GetOcrPageCount(), "page"), count(cost.GetOcrDocumentCount(), "other document"))
-	line("embedding", "only for text that changes, of %s", count(cost.GetEmbeddedChunkCount(), "chunk"))
+	size := count(cost.GetDocumentCount(), "document")
+	if n := cost.GetPageCount(); n > 0 {
+		size += " with " + count(n, "page")
+	}
+	line("outdated", "%s", size)
+
+	var places []string
+	if n := cost.GetOcrPageCount(); n > 0 {
+		places = append(places, "on up to "+count(n, "page"))
+	}
+	if n := cost.GetOcrDocumentCount(); n > 0 {
+		places = append(places, "in up to "+count(n, "Office or email file"))
+	}
+	if len(places) > 0 {
+		line("OCR", "only for scans and pictures of text, %s", strings.Join(places, " and "))
+	}
+
+	if n := cost.GetEmbeddedChunkCount(); n > 0 {
+		line("embedding", "only for text that changes, of %s", count(n, "chunk"))
+	}
 
 	config := base.GetEffectiveConfig().GetConfig()
 	if config.GetFigures().GetDescribe() || config.GetVision().GetPages() > granaryv1.VisionPages_VISION_PAGES_NONE {
@@ -240,19 +262,24 @@ func (r outdatedRun) showResult(ctx context.Context) error {
 }
 
 func printReaderStates(out *output.Printer, docs []*granaryv1.Document) {
+	var rows [][]output.Cell
+	for _, d := range docs {
+		rows = append(rows, output.Cells(resource.DocID(d.GetName()), d.GetDisplayName(), readerStateText(d)))
+	}
+	out.List("no such documents", []string{"ID", "NAME", "TEXT"}, rows)
+}
+
+// readerStateText returns "" for a document that no upgrade has affected.
+func readerStateText(d *granaryv1.Document) string {
 	labels := map[granaryv1.ReaderState]string{
 		granaryv1.ReaderState_READER_STATE_OUTDATED:     "outdated",
 		granaryv1.ReaderState_READER_STATE_REPROCESSING: "reprocessing",
 		granaryv1.ReaderState_READER_STATE_CHANGED:      "changed",
 	}
 
-	var rows [][]output.Cell
-	for _, d := range docs {
-		state := labels[d.GetReaderState()]
-		if e := d.GetReaderError(); e != nil {
-			state += fmt.Sprintf(" (%s: %s)", e.GetReason(), e.GetMessage())
-		}
-		rows = append(rows, output.Cells(resource.DocID(d.GetName()), d.GetDisplayName(), state))
+	state := labels[d.GetReaderState()]
+	if e := d.GetReaderError(); e != nil {
+		state += fmt.Sprintf(" (%s: %s)", e.GetReason(), e.GetMessage())
 	}
-	out.List("no such documents", []string{"ID", "NAME", "TEXT"}, rows)
+	return state
 }
