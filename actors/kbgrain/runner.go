@@ -263,7 +263,7 @@ func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Perm
 	j.OnlyScans = r.settings.readsOnlyScans()
 
 	switch {
-	case d.Reread.Pending:
+	case d != nil && d.Reread.Pending:
 		// The old text serves meanwhile, and its vectors are only reused by their own model.
 		j.Model, j.LowPriority = model, true
 	case model.Interim != nil:
