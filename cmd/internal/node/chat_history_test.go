@@ -247,7 +247,7 @@ func (env *historyEnv) eraseDocument() {
 	ok(env.admin.Documents.DeleteDocument(env.Context(), &v1.DeleteDocumentRequest{Name: env.document}))(env)
 	await(func() bool {
 		list, err := env.admin.Erasures.ListErasureReceipts(env.Context(), &v1.ListErasureReceiptsRequest{})
-		return len(ok(list, err)(env).GetReceipts()) > 0
+		return strings.Contains(ok(list, err)(env).String(), env.document) // a user may have a receipt already
 	})
 }
 

@@ -77,7 +77,10 @@ func (s Service) ListReviewItems(
 		items, err = r.loggedItems(ctx, size+1, func(k answerlog.Key) bool { return isListed(k.ID()) })
 	} else {
 		items, err = r.groupedItems(ctx, "")
-		items = slices.DeleteFunc(items, func(it *item) bool { return it.GetState() != state || !isListed(it.position) })
+		items = slices.DeleteFunc(
+			items,
+			func(it *item) bool { return it.GetState() != state || !isListed(it.position) },
+		)
 	}
 	if err != nil {
 		return nil, err

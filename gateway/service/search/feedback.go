@@ -30,8 +30,11 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	}
 	record := s.answers.OpenToken(ctx, req.GetAnswerToken())
 	if record == nil && req.GetShareAnswerToken() {
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
-			"The answer cannot be shared, because it is not yours or is over 24 hours old. Send the feedback without it.")
+		return nil, apierror.Errorf(
+			apierror.CodeNotFound,
+			apierror.ReasonAnswerNotFound,
+			"The answer cannot be shared, because it is not yours or is over 24 hours old. Send the feedback without it.",
+		)
 	}
 
 	give := &nodev1.KnowledgeBaseCall_GiveFeedback{GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}

@@ -192,7 +192,7 @@ test("M6: the box has several lines, cuts nothing, and leaves Enter to an input 
   await expect.poll(height).toBeGreaterThan(empty * 1.5);
 
   await checkBox(page, box(page));
-  await expect(page.getByRole("log").getByText(hotels)).toBeInViewport();
+  await expect(page.getByRole("log").getByText(hotels).first()).toBeInViewport();
   await box(page).fill("A long text. ".repeat(700));
   await checkAppearance(page, "home-too-long");
 });

@@ -70,6 +70,7 @@ test("L10: a complaint becomes a passing test, which fails when the old file ret
   await dialog.getByLabel("New file").setInputFiles(file("travel-2027.md", policy(150)));
   await button(dialog, "Replace").click();
   await expect(dialog).toBeHidden();
+  await expect(page.getByText("is ready.")).toBeInViewport();
   await button(page, "Ask again").click();
   await expect(group(page, "Before")).toContainText(hotels(130));
   await expect(group(page, "Now")).toContainText(hotels(150));

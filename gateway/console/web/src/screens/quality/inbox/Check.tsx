@@ -2,7 +2,7 @@ import { Alert, Button, Group, Paper, Stack, Text } from "@mantine/core";
 import { useQueries } from "@tanstack/react-query";
 import { DocumentService, DocumentState } from "@v1/document_pb";
 import { type ReviewItem, ReviewState } from "@v1/quality_pb";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { useCaller } from "../../../api/caller";
 import { api } from "../../../api/calls";
@@ -36,6 +36,12 @@ export function Check({ kb, item, before, trial, changed, mayRunTests }: Props):
   const { documents, isWaiting } = useProcessing(changed);
   const isResolved = item.state === ReviewState.RESOLVED;
 
+  // The repairs fill the screen, so one would seem to have had no effect.
+  const nextStep = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (changed.length > 0) nextStep.current?.scrollIntoView({ block: "center" });
+  }, [changed]);
+
   return (
     <Section
       title="Check and resolve"
@@ -49,7 +55,7 @@ export function Check({ kb, item, before, trial, changed, mayRunTests }: Props):
         ))}
       </div>
       {trial.answer && <Comparison before={before} now={trial.answer} trial={trial} />}
-      <Group gap="xs">
+      <Group gap="xs" ref={nextStep}>
         {item.question && hasLlm && (
           <Button
             variant={trial.turn ? "default" : "filled"}

@@ -67,7 +67,7 @@ function explain(answer: ShownAnswer): string {
     return "A cited document has changed since, so the answer may be different today.";
   }
   if (answer.outcome === AnswerOutcome.NOT_FOUND) {
-    return "The LLM reads only what the search finds. Either no document covers the topic, or the search missed the passage.";
+    return "The LLM reads only what the search finds. Either no document covers the topic, or the search missed the passage. To tell which, look for the passage below.";
   }
   if (answer.outcome === AnswerOutcome.UNCITED) {
     return "The LLM cited no passage, so it may have made this up.";

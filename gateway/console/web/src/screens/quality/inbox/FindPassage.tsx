@@ -81,6 +81,6 @@ function explain(hit: Hit, { passages, changedDocuments }: ShownAnswer): string 
     ({ document, start, end }) => document === hit.document && start <= middle && middle < end,
   );
   return wasRead
-    ? "The LLM read this passage."
+    ? "The LLM read this passage. If it has the answer, the LLM overlooked it, and a verified answer helps too."
     : "The LLM did not get this passage: the search for the question missed it.";
 }
