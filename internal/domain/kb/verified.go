@@ -79,6 +79,9 @@ func (d *Document) predatesSources(version int64) bool {
 	return d != nil && d.Verification != nil && version < d.Verification.FirstVersion
 }
 
+// HasVerifiedAnswers reports whether any document is a verified answer.
+func (k *KB) HasVerifiedAnswers() bool { return len(k.verified.ids) > 0 }
+
 // verify extends an addition by the verification that its request has.
 func (k *KB) verify(r AddRequest, a Addition) (Addition, error) {
 	existing := k.Document(a.ID)
@@ -137,7 +140,8 @@ func (k *KB) newVerification(r AddRequest) (Verification, error) {
 		}
 
 		source := VerifiedSource{ID: d.ID}
-		if d.State.Pending() && d.servesOlderText() && !d.Refetch { // the author has read what is about to be replaced
+		mayStay := d.Refetch || d.isRereading()
+		if d.State.Pending() && d.servesOlderText() && !mayStay { // the author has read what is about to be replaced
 			source.ChangedAfter = d.Live.Version
 		}
 		if !slices.Contains(v.Sources, source) {

@@ -88,6 +88,11 @@ func (c documentReplacement) replacesContent() bool {
 	return c.old.Source.SHA256 != c.now.Source.SHA256
 }
 
+// isReadDifferently reports whether a newer reader has found other text in the same bytes, such as other digits.
+func (c documentReplacement) isReadDifferently() bool {
+	return c.old.Reread.Pending && c.now.Reread.Changed
+}
+
 // afterChangeOfSource returns a copy that notes what has become of one source.
 func (v *Verification) afterChangeOfSource(c documentReplacement) *Verification {
 	out := *v
@@ -97,7 +102,7 @@ func (v *Verification) afterChangeOfSource(c documentReplacement) *Verification 
 		case s.ID != c.now.ID || s.Deleted:
 		case c.now.State == StateDeleting:
 			out.Sources[i] = VerifiedSource{ID: s.ID, Deleted: true, WasRestricted: len(s.rules(c.now)) > 0}
-		case s.ChangedAfter == 0 && c.replacesContent():
+		case s.ChangedAfter == 0 && (c.replacesContent() || c.isReadDifferently()):
 			out.Sources[i].ChangedAfter = max(1, c.now.Version-1)
 		}
 	}

@@ -117,6 +117,22 @@ func TestOnlyOtherContentEndsAVerification_L10(t *testing.T) {
 	}
 }
 
+func TestANewerReaderFlagsAnAnswerOnlyIfItsTextDiffers_L10_K10(t *testing.T) {
+	for _, changed := range []bool{false, true} {
+		f := newAnswerFixture(t, noRule)
+		f.apply(f.Reread("pay", func(string) int { return 1 }))
+		f.verifyAnswer("first", "pay") // while the source waits
+		f.apply([]Event{
+			&DocumentStarted{ID: "pay", Version: 2, Attempt: "again", Stage: StateParsing},
+			&DocumentIndexed{ID: "pay", Version: 2, Attempt: "again", Chunks: 1, Changed: changed},
+		}, nil)
+
+		if got := f.Document("answer").Verification.HasChangedSource(); got != changed {
+			t.Errorf("the text differs: %t, but the answer is flagged: %t", changed, got)
+		}
+	}
+}
+
 func TestErasingASourceHidesItsAnswerUntilAReview_L10(t *testing.T) {
 	f := newAnswerFixture(t, noRule)
 	f.erase("pay")
