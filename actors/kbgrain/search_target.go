@@ -37,6 +37,7 @@ func (s *tenantSettings) newTarget(request *retrieval.Request) retrieval.Target 
 		Config:        s.effective(request.Override),
 		ConfigVersion: s.kb.ConfigVersion(),
 		TenantVersion: s.version(),
+		HasAnswers:    s.kb.HasVerifiedAnswers(),
 		IsReplicated:  s.replicaCount() > 0,
 		Began:         time.Now(),
 	}

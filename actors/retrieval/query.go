@@ -191,6 +191,9 @@ func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) 
 	if q.target.Config.TypoTolerance {
 		sq.Uncorrected = q.request.GetQuery()
 	}
+	if q.target.HasAnswers {
+		sq.IsAnswer = q.source.isAnswer
+	}
 	q.addPart(&sq)
 	return sq
 }

@@ -81,6 +81,7 @@ type Target struct {
 	TenantVersion int64 // of the tenant's defaults
 	Retention     kb.Retention
 	Access        Access
+	HasAnswers    bool // some documents are verified answers
 
 	Index   *Index
 	Engine  *search.Index // the segments of Index

@@ -82,6 +82,12 @@ func (s *source) isVisible(d *kb.Document) bool {
 	return s.access.Policy.Allows(s.access.Reader, s.ruleInOverlay(d))
 }
 
+// isAnswer reports whether a document is a verified answer, even one that needs a review.
+func (s *source) isAnswer(id string) bool {
+	d := s.docs(id)
+	return d != nil && d.Verification != nil
+}
+
 // keywordOnlyInOverlay counts the visible documents of an overlay that were embedded by another model.
 func (s *source) keywordOnlyInOverlay() (n int) {
 	for _, id := range s.overlay.KeywordOnly {

@@ -28,7 +28,7 @@ func newKeywordSearch(sc *scope, expanded *expansion, plan *Plan) *keywordSearch
 	terms := slices.Clone(expanded.terms)
 	k.named = (&profileMatcher{scope: sc}).matchDocuments(terms)
 	terms = sc.useCorpus(terms)
-	if sc.query.Mode == ModeHybrid && sc.query.Calibrated {
+	if sc.query.Mode == ModeHybrid && sc.query.Calibrated || sc.query.IsAnswer != nil {
 		k.typed = typedWords(terms)
 	}
 	k.terms, k.bound = weighTerms(terms, k.named.lift)
@@ -68,7 +68,7 @@ const selectiveFilter = 8
 // bestByWords returns the best chunks by BM25. The fewer it asks for, the more postings are skipped.
 func (k *keywordSearch) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := k.query
-	isBoosted := q.Boost != nil || q.Decay != nil
+	isBoosted := q.Boost != nil || q.Decay != nil || q.IsAnswer != nil
 	anyMayRise := q.Mode != ModeKeyword || isBoosted || q.MaxPerDocument > 0 || q.AsYouType
 	if anyMayRise {
 		return k.words.best(ctx, k.allowed, q.Candidates)

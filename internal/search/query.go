@@ -76,6 +76,7 @@ type Query struct {
 	MaxPerDocument  int                  // hits from one document; 0: any number
 	Boost           Booster              // scales fused scores; may be nil
 	Decay           Decay                // a cheaper alternative to Boost that only lowers scores; may be nil
+	IsAnswer        func(id string) bool // reports whether a document is a verified answer; nil: none is
 	Exclude         func(id string) bool // names further documents to leave out; may be nil
 	// ExcludeAmong returns the only documents that Exclude may name, or false if all must be tested. It is set with Exclude.
 	ExcludeAmong func() (ids []string, ok bool)

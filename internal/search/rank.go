@@ -33,6 +33,7 @@ func (r *ranker) rank() {
 
 	// An exact match overrides the document boost, and the caller's boost applies on top of both.
 	r.liftMatchedDocuments()
+	r.demoteLooseAnswers()
 	r.promoteExactMatches()
 	r.boost()
 	r.decay()

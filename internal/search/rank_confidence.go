@@ -74,7 +74,15 @@ func typedWords(terms []wordTerm) []wordTerm {
 // coverage returns the share of the query that a chunk matches, by IDF. Unlike the keyword score of a long query,
 // it counts the words that no document has, which are the best sign of another topic.
 func (r *ranker) coverage(c *candidate) float64 {
-	var all, known, matched float64
+	all, known, matched := r.sumTypedWords(c)
+	if all == 0 {
+		return r.keywords.keywordScore(c)
+	}
+	return max(matched, known*r.keywords.keywordScore(c)) / all // no chunk has most words of a pasted email
+}
+
+// sumTypedWords adds up the IDFs of all query words, of those that any chunk has, and of those that a candidate has.
+func (r *ranker) sumTypedWords(c *candidate) (all, known, matched float64) {
 	seg, d := r.view.segmentAt(c.chunk), r.keywords.named.of(c.chunk)
 	for i := range r.keywords.typed {
 		t := &r.keywords.typed[i]
@@ -86,10 +94,7 @@ func (r *ranker) coverage(c *candidate) float64 {
 			matched += t.idf
 		}
 	}
-	if all == 0 {
-		return r.keywords.keywordScore(c)
-	}
-	return max(matched, known*r.keywords.keywordScore(c)) / all // no chunk has most words of a pasted email
+	return all, known, matched
 }
 
 // restsOnCorrection reports whether a chunk matches the correction of a word that may be right, and no

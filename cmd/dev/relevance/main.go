@@ -44,13 +44,14 @@ type options struct {
 // measurement asks the questions of the sets, and prints its tables.
 type measurement func(ctx context.Context, out io.Writer, c *devserver.Client, sets []*set) error
 
-const measurementNames = "ranking, prompt, boost, reranker, typos, confidence or figures"
+const measurementNames = "ranking, prompt, verified, boost, reranker, typos, confidence or figures"
 
 // measurements returns what each value of the flag -measure runs.
 func measurements(llm *recordingLLM) map[string][]measurement {
 	return map[string][]measurement{
 		"ranking":    {measureRanking, llm.measurePrompts},
 		"prompt":     {llm.measurePrompts},
+		"verified":   {llm.measureVerified},
 		"boost":      {measureBoost},
 		"reranker":   {measureReranker},
 		"typos":      {measureTypos},

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/client"
 	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/testkit/porttest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -127,3 +128,8 @@ func Dial(url, token string) (*Client, error) {
 
 // Close frees the connections.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// Wait blocks until some documents of a knowledge base are processed.
+func (c *Client) Wait(ctx context.Context, knowledgeBase string, documents []*granaryv1.Document) error {
+	return c.api.KB(knowledgeBase).Wait(ctx, documents...)
+}

@@ -69,8 +69,11 @@ func newAddCmd(a *cmdutil.App) *cobra.Command {
 			return err
 		}
 		if found := existing.GetDocuments(); len(found) > 0 {
-			return fmt.Errorf("this question has a verified answer; change it with: granary verified review %s %s --answer …",
-				base, resource.DocID(found[0].GetName()))
+			return fmt.Errorf(
+				"this question has a verified answer; change it with: granary verified review %s %s --answer …",
+				base,
+				resource.DocID(found[0].GetName()),
+			)
 		}
 
 		documentID := cmp.Or(*id, "answer-"+strings.ToLower(rand.Text()[:10]))
