@@ -1,1 +1,0 @@
-import{er as e,or as t}from"./index-D__fT6Uh.js";import{t as n}from"./usePlacement-BMyenyK8.js";var r=t(e(),1);function i({kb:e,files:t,send:i}){let{place:a,prompt:o}=n(e);return r.useEffect(()=>a({folder:`/`,files:t,send:i}),[a,t,i]),o}export{i as default};

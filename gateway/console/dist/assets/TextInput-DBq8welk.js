@@ -1,1 +1,0 @@
-import{En as e,On as t,vn as n}from"./index-D__fT6Uh.js";import{t as r}from"./InputBase-CottkELf.js";var i=t(),a=n(t=>{let n=e([`Input`,`InputWrapper`,`TextInput`],null,t);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

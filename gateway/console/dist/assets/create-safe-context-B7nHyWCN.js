@@ -1,1 +1,0 @@
-import{er as e,or as t}from"./index-D__fT6Uh.js";var n=t(e(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};
