@@ -116,13 +116,10 @@ func TestIllustrationsCanBeSkippedButScansAreRead_K10(t *testing.T) {
 
 func TestWithoutOCRThePicturesAfterAScanAreNamedAsUnchecked_K9(t *testing.T) {
 	scan, photo := parsetest.Scan(400, 400), parsetest.Photo(300, 300)
-	pic := func(id int) string {
-		return fmt.Sprintf(`<pic><blipFill><blip r:embed="%d"/></blipFill>%s</pic>`, id, placeOnSlide(480*id, 0, 400, 400))
-	}
 	const text = "BT /F1 10 Tf 40 60 Td (The harvest was good.) Tj ET\n"
 
 	for name, source := range map[string][]byte{
-		"a.pptx": slideWith(t, pic(0)+pic(1), parsetest.PNG(scan), parsetest.PNG(photo)),
+		"a.pptx": slideWith(t, picturesInARow(2), parsetest.PNG(scan), parsetest.PNG(photo)),
 		"a.pdf": parsetest.MakePDF("", nil,
 			text+parsetest.DrawPicture(scan, 0, 80, 300, 300), text+parsetest.DrawPicture(photo, 0, 80, 300, 300)),
 	} {
@@ -141,4 +138,29 @@ func TestWithoutOCRThePicturesAfterAScanAreNamedAsUnchecked_K9(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestWithoutOCROnlyAFewPhotosAreChecked_K9(t *testing.T) {
+	large, small := parsetest.MakePNG(t, 1500, 1500), parsetest.MakePNG(t, 300, 300)
+	for _, c := range []struct {
+		pictures []string
+		warning  string
+	}{
+		{[]string{large}, ""},
+		{[]string{small, small}, ""},
+		{[]string{large, small}, "2 images on page 1: " + core.UncheckedPicture},
+	} {
+		source := slideWith(t, picturesInARow(len(c.pictures)), c.pictures...)
+		if doc := parsetest.MustParse(t, "a.pptx", "", source); strings.Join(doc.Warnings, "") != c.warning {
+			t.Errorf("%q, want %q", doc.Warnings, c.warning)
+		}
+	}
+}
+
+func picturesInARow(n int) (shapes string) {
+	for id := range n {
+		place := placeOnSlide(480*id, 0, 400, 400)
+		shapes += fmt.Sprintf(`<pic><blipFill><blip r:embed="%d"/></blipFill>%s</pic>`, id, place)
+	}
+	return shapes
 }

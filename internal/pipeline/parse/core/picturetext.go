@@ -32,7 +32,7 @@ func MayShowText(size image.Point) bool {
 func (j *Job) MayDecode(size image.Point) bool {
 	const maxPixels = 400_000_000 // about 15 seconds
 
-	j.Inspection.Pixels += int64(size.X) * int64(size.Y)
+	j.Inspection.add(size)
 	return j.Inspection.Pixels <= maxPixels
 }
 
@@ -60,18 +60,20 @@ func (j *Job) PictureText(data []byte, options PictureOptions) (*pipeline.Parsed
 // ReadTexts reads the pictures of a Word document or presentation that show text, each once. [Pictures.AddFigures]
 // then inserts that text.
 func (p *Pictures) ReadTexts(j *Job, doc *pipeline.Parsed) error {
-	seen := map[string]bool{}
 	pagesByWarning := map[string][]int{}
 	textBytes, blocks := len(doc.Text), len(doc.Blocks)
 
-	for i, use := range p.Uses {
-		if seen[use.ID] || !use.IsLarge() || !MayShowText(use.Pixels) {
-			continue
-		}
-		seen[use.ID] = true
+	// If the last picture would stay unchecked, the file gets its warning anyway, so none is decoded.
+	candidates := p.withRoomForText()
+	beforeLast := *j.Inspection
+	for _, i := range candidates[:max(len(candidates)-1, 0)] {
+		beforeLast.add(p.Uses[i].Pixels)
+	}
 
+	for _, i := range candidates {
+		use := p.Uses[i]
 		text := &pipeline.Parsed{Warnings: []string{"not checked for text: the image is corrupt"}}
-		if j.SkipsPictures(*j.Inspection) {
+		if j.SkipsPictures(beforeLast) || j.SkipsPictures(*j.Inspection) {
 			text.Warnings = []string{UncheckedPicture}
 		} else if data, err := j.Zip.ReadPicture(use.ID); err == nil {
 			options := PictureOptions{Shown: ShownPart(use.ID), OnlyScans: j.In.Scan.OnlyScans}
@@ -98,6 +100,18 @@ func (p *Pictures) ReadTexts(j *Job, doc *pipeline.Parsed) error {
 		doc.Warnings = append(doc.Warnings, namePictures(pagesByWarning[warning])+": "+warning)
 	}
 	return nil
+}
+
+// withRoomForText returns the index of the first use of each picture that is large enough to show text.
+func (p *Pictures) withRoomForText() (indexes []int) {
+	seen := map[string]bool{}
+	for i, use := range p.Uses {
+		if !seen[use.ID] && use.IsLarge() && MayShowText(use.Pixels) {
+			seen[use.ID] = true
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 // namePictures names pictures by their pages, which are 0 in a format without any.
