@@ -40,6 +40,7 @@ type TableText struct {
 	numeric        []bool   // the columns whose first value is a number
 	firstRecord    TableRow // below the header
 	previous       TableRow // the last row with text
+	records        int      // below the header
 	strayRows      int      // since the last record
 	followsValues  bool     // the last row with several cells was no row of emphasized names
 
@@ -253,7 +254,8 @@ func (t *TableText) endHeader() {
 	}
 	t.line(joinFilled(rest))
 	t.uneven = t.uneven || t.fit.uneven(t.header)
-	t.header, t.fit, t.strayRows = nil, tableFit{}, 0
+	t.header, t.fit = nil, tableFit{}
+	t.records, t.strayRows = 0, 0
 }
 
 func (t *TableText) line(text string) {
@@ -294,6 +296,7 @@ func (t *TableText) row(lim Limits, row TableRow) error {
 	case t.header != nil:
 		if n > 1 {
 			t.strayRows = 0
+			t.records++
 		}
 		return t.writeNamedRow(lim, cells)
 	case t.keyed && n > 1 && endsInColon(row.text(row.columns()[1])):
@@ -310,15 +313,21 @@ func (t *TableText) row(lim Limits, row TableRow) error {
 	return t.checkSize(lim)
 }
 
-// writeStrayRow writes a row that the header does not apply to. Several in succession end the table.
+// writeStrayRow writes a row that the header does not apply to. The table ends once more of them follow each
+// other than it has records, so that a few odd rows do not cost a long list its names.
 func (t *TableText) writeStrayRow(cells []string) {
 	const maxStrayRows = 3 // such as the subtotal, tax and total of a section
+
+	// A header that has named nothing yet would otherwise follow its rows.
+	if Filled(cells) > 1 && !slices.Contains(t.named, true) {
+		t.line(joinFilled(t.names(0, len(t.header))))
+	}
 
 	t.line(joinFilled(cells))
 	if Filled(cells) > 1 {
 		t.strayRows++
 	}
-	if t.strayRows > maxStrayRows {
+	if t.strayRows > max(maxStrayRows, t.records) {
 		t.endHeader()
 	}
 }

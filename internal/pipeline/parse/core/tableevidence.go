@@ -10,16 +10,19 @@ import (
 
 // proposedHeader is a possible header with the rows below it.
 type proposedHeader struct {
-	TableRow             // its last row
-	names     []string   // of all its rows, joined
-	body      []TableRow // the first rows that have several cells
-	hasGroups bool       // a merged cell in an upper row is over several names
+	TableRow                  // its last row
+	names          []string   // of all its rows, joined
+	body           []TableRow // the first rows that have several cells
+	hasGroups      bool       // a merged cell in an upper row is over several names
+	followsItsLike bool       // the row above has the same cells
 }
 
 // proposeHeader takes the rows [from, to) for a header.
 func proposeHeader(rows []TableRow, from, to int) proposedHeader {
 	h := proposedHeader{TableRow: rows[to-1], names: joinHeader(cellsOf(rows[from:to]))}
 	h.hasGroups = to > from+1 && slices.Contains(rows[from].Cells, Spanned)
+	h.followsItsLike = from > 0 && slices.Equal(rows[from-1].columns(), h.columns())
+
 	for _, row := range rows[to:min(to+HeaderScanRows, len(rows))] {
 		if len(h.body) > 0 && row.isEmphasizedNames() && row.standsOutFrom(h.body[0]) {
 			break // another table may begin
@@ -49,7 +52,7 @@ func emphasizedHeader(rows []TableRow) int {
 // hasEvidence reports whether formatting or content confirm a header that the file does not declare.
 func (h proposedHeader) hasEvidence() bool {
 	switch {
-	case h.isContradicted(), h.isFields(), h.isLikeItsValues():
+	case h.isContradicted(), h.isFields(), h.isLikeItsValues(), h.mostRows(TableRow.hasInnerLabel):
 		return false
 	case len(h.body) > 0 && h.body[0].isEmphasizedNames() && misfits(h.names, h.body[0]) > 0:
 		return false // the next row may be the header
@@ -58,7 +61,7 @@ func (h proposedHeader) hasEvidence() bool {
 	case h.count(h.columns(), endsInColon) == Filled(h.Cells):
 		return false // fields that are not filled in
 	}
-	return !h.hasField() && h.isRegular() && !h.mayBeForm()
+	return !h.followsItsLike && !h.hasField() && h.isRegular() && !h.mayBeForm()
 }
 
 // isContradicted reports whether even a declared header is none. Table styles mark any first row as one.
@@ -120,6 +123,8 @@ func (h proposedHeader) isForm() bool {
 		return true
 	case len(labels) != len(values) || !h.mayHaveLabelsBelow():
 		return false
+	case len(values) == 1 && len(h.text(values[0])) > RepeatBytes && !h.standsOut():
+		return true // a term and its explanation
 	case h.count(values, isValue) > 0:
 		return h.count(labels, isValue) == 0 // "Budget | $280"
 	}
@@ -138,7 +143,9 @@ func (h proposedHeader) mayBeForm() bool {
 
 	namesColumn := func(i int) bool {
 		name, below := h.text(i), h.valuesOf(i)
-		isOfOtherType := func(v string) bool { return shapeOf(v) > shapeOf(name) }
+		isOfOtherType := func(v string) bool {
+			return shapeOf(v) > shapeOf(name) && (isNumeric(v) || shapeOf(v) == shapeAddress)
+		}
 		return isLabel(name) || len(below) > 0 && 4*countOf(below, isOfOtherType) >= 3*len(below)
 	}
 	if last := len(labels) - 1; last == len(values) && len(h.valuesOf(labels[last])) > 0 && namesColumn(labels[last]) {
@@ -218,15 +225,20 @@ func (t *TableText) isRecord(r TableRow) bool {
 
 	// Names that are merged downwards appear again in the last row of their header.
 	isOwnName := func(i int) bool { return i < len(t.header) && r.text(i) == t.header[i] }
-	if !fitsColumns(t.header, r) || r.Emphasis != nil && 2*countOf(columns, isOwnName) > len(columns) {
+	if !fitsColumns(t.header, r) || 2*countOf(columns, isOwnName) >= len(columns) {
+		return false
+	}
+
+	// Labels, such as "Name | Title | Date" below a signature, rarely keep to the columns.
+	hasLabels := func() bool { return t.isRowLabel(r.Cells, columns[0]) || 2*r.count(columns, isLabel) > len(columns) }
+	if r.hasInnerLabel() || misfits(t.header, r) > 0 && hasLabels() {
 		return false
 	}
 
 	label, value := columns[0], columns[1]
 	isInFirstColumn := label <= firstFilled(t.header)
-	isMisplaced := endsInColon(r.text(label)) || t.isNumericColumn(label) && shapeOf(r.text(label)) == shapeWords
 	switch {
-	case !isInFirstColumn && isMisplaced && len(columns) <= 3:
+	case !isInFirstColumn && len(columns) <= 3 && t.isMisplacedLabel(r.text(label), label):
 		return false // "Tax: | 8% | 4.00"
 	case len(columns) == 2 && isNumeric(r.text(value)) && t.isNumericColumn(value):
 		return true
@@ -235,6 +247,12 @@ func (t *TableText) isRecord(r TableRow) bool {
 	// A first column may be bold in all records.
 	isLikeFirstRecord := len(columns) == 2 && t.firstRecord.labels(label, value)
 	return isLikeFirstRecord || !r.isFields()
+}
+
+// isMisplacedLabel reports whether a cell belongs to its neighbor, and not to its column.
+func (t *TableText) isMisplacedLabel(cell string, column int) bool {
+	namesSum := len(cell) <= RepeatBytes && strings.Contains(strings.ToLower(cell), "total")
+	return endsInColon(cell) || namesSum || t.isNumericColumn(column) && shapeOf(cell) == shapeWords
 }
 
 func (t *TableText) isNumericColumn(i int) bool { return i < len(t.numeric) && t.numeric[i] }

@@ -110,7 +110,7 @@ func (r TableRow) isEmphasizedNames() bool {
 // mayBeHighlighted reports whether an emphasized row may be a record like the one above it.
 func (r TableRow) mayBeHighlighted(above TableRow) bool {
 	isAlike := 3*r.count(above.columns(), HasText) >= 2*max(Filled(r.Cells), Filled(above.Cells))
-	return isAlike && 2*countOf(r.Cells, isLabel) < Filled(r.Cells)
+	return isAlike && above.count(above.columns(), endsInColon) == 0 && 2*countOf(r.Cells, isLabel) < Filled(r.Cells)
 }
 
 // labels reports whether a cell looks like the label of another, by its colon or its emphasis.
@@ -147,6 +147,14 @@ func (r TableRow) hasField() bool {
 		}
 	}
 	return false
+}
+
+// hasInnerLabel reports whether a short row has a label after its first cell, as a field beside an address has.
+func (r TableRow) hasInnerLabel() bool {
+	const maxCells, maxLabelBytes = 6, 30
+
+	isLabel := func(cell string) bool { return len(cell) <= maxLabelBytes && endsInColon(strings.TrimSpace(cell)) }
+	return Filled(r.Cells) <= maxCells && slices.ContainsFunc(r.Cells[firstFilled(r.Cells)+1:], isLabel)
 }
 
 func endsInColon(cell string) bool {

@@ -41,6 +41,14 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 			"Grain: Rye; Bin: North; Sacks: 4; Farm: Hillside/Grain: Oats; Bin: South; Sacks: 6; Farm: Brook/" +
 				"Checked: | Ida | Approved: | Bo",
 		},
+		"a field beside an address": {
+			"*Meadow Mills|*Order|*Copy/Mill Lane|Sent:|Monday/Oslo|Due:|Friday",
+			"Meadow Mills | Order | Copy/Mill Lane | Sent: | Monday/Oslo | Due: | Friday",
+		},
+		"a sum below a list": {
+			"*Day|*Place|*Hours/Monday|Loft|4/|Yard|2/|Total|6",
+			"Day: Monday; Place: Loft; Hours: 4/Place: Yard; Hours: 2/Total | 6",
+		},
 		"a second header": {
 			"*Grain|*Bin/Rye|North wing/Oats|South wing/*Name|*Role/Ida|Miller",
 			"Grain: Rye; Bin: North wing/Grain: Oats; Bin: South wing/Name: Ida; Role: Miller",
@@ -65,6 +73,17 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 		doc := parsetest.MustParse(t, "a.docx", "", docxWith(t, docxGrid(strings.Split(c.rows, "/")...)))
 		if got := strings.ReplaceAll(doc.Text, "\n", "/"); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestOddRowsEndAShortListButNotALongOne_K4(t *testing.T) {
+	for records, want := range map[int]string{2: "Bran | Shed | 9", 8: "Grain: Bran; Bin: Shed; Sacks: 9"} {
+		rows := "*Grain|*Bin|*Sacks/" + strings.Repeat("Rye|North wing|4/", records) +
+			strings.Repeat("|Checked:|Ida/", 4) + "Bran|Shed|9"
+		doc := parsetest.MustParse(t, "a.docx", "", docxWith(t, docxGrid(strings.Split(rows, "/")...)))
+		if !strings.HasSuffix(doc.Text, want) {
+			t.Errorf("with %d records: %q", records, doc.Text)
 		}
 	}
 }

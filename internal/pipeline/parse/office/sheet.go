@@ -274,7 +274,7 @@ func (w *workbook) table() error {
 		for to < len(w.cells) && w.cells[to].row == row {
 			to++
 		}
-		if from > 0 && w.cells[from-1].row < row-1 {
+		if from > 0 && w.cells[from-1].row < row-1 && !l.isMergedDownTo(row-1) {
 			if err := t.Add(w.job.Limits, core.TableRow{}); err != nil {
 				return err
 			}
@@ -331,6 +331,11 @@ type openRange struct {
 func (l *sheetLayout) place(column int32) int {
 	i, _ := slices.BinarySearch(l.columns, column)
 	return i
+}
+
+// isMergedDownTo reports whether several cells of the last row reach down to another. That row is then no gap.
+func (l *sheetLayout) isMergedDownTo(row int32) bool {
+	return len(l.open) > 1 && !slices.ContainsFunc(l.open, func(m openRange) bool { return m.bottom < row })
 }
 
 func (l *sheetLayout) formattedRow(cells []sheetCell) core.TableRow {

@@ -18,7 +18,7 @@ const (
 	sheets   = 1
 	csv      = 1
 	html     = 1
-	markup   = 1 // Org, reStructuredText, AsciiDoc and TeX
+	markup   = 1 // Org, reStructuredText, AsciiDoc, TeX and notebooks
 	markdown = 0
 	text     = 0 // all other text formats
 	mail     = 0 // without attachments
@@ -42,11 +42,11 @@ func Of(mediaType string) int {
 		return csv
 	case core.TypeHTML, core.TypeEPUB, "application/enex+xml":
 		return html
-	case core.TypeOrg, core.TypeRST, core.TypeAsciiDoc, core.TypeTeX:
+	case core.TypeOrg, core.TypeRST, core.TypeAsciiDoc, core.TypeTeX, core.TypeNotebook:
 		return markup
 	case core.TypeMarkdown:
 		return markdown
-	case core.TypePlain, core.TypeCode, core.TypeJSON, core.TypeJSONL, core.TypeXML, core.TypeNotebook, core.TypeVTT,
+	case core.TypePlain, core.TypeCode, core.TypeJSON, core.TypeJSONL, core.TypeXML, core.TypeVTT,
 		core.TypeSRT, core.TypeCalendar, core.TypeVCard:
 		return text
 
