@@ -1,22 +1,30 @@
 package pdf
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestBookingsStayWholeInAnyDrawingOrder_K9(t *testing.T) {
-	dates := pdfStack(20, 340, 12, "02/09", "05/09", "09/09", "12/09", "17/09", "23/09")
-	amounts := pdfStack(350, 340, 12, "12.40", "17.80", "24.00", "31.15", "18.80", "19.00")
-	payees := pdfStack(90, 340, 12,
-		"LINDEN DAIRY FARM SHOP OSLO NO",
-		"FJORD FERRY DAY TICKET MOSS NO",
-		"HILLTOP CAR AND VAN HIRE OSLO NO",
-		"PAPER AND INK STORE HAMAR NO",
-		"OLD MILL BREAD HOUSE MOSS NO",
-		"CORNER WASH AND DRY OSLO NO",
-	)
+	dates := pdfAt("F1", 5, 370, "DATE")
+	payees := pdfStack(130, 370, 28, "PAYEE", "OLD BALANCE")
+	amounts := pdfAt("F1", 340, 370, "AMOUNT") + pdfAt("F1", 355, 342, "80.00")
 
-	for _, page := range []string{dates + payees + amounts, amounts + dates + payees, payees + amounts + dates} {
-		wantCount(t, flatText(t, page), 1,
-			"02/09 LINDEN DAIRY FARM SHOP OSLO NO 12.40", "23/09 CORNER WASH AND DRY OSLO NO 19.00")
+	var towns string
+	var bookings []string
+	for i := range 12 {
+		y := 330 - 12*i
+		date, payee, amount := fmt.Sprintf("%d/09", 10+i), fmt.Sprintf("FERRY %c", 'A'+i), fmt.Sprintf("%d.40", 11+7*i)
+
+		dates += pdfAt("F1", 10, y, date)
+		payees += pdfAt("F1", 130, y, payee)
+		towns += pdfAt("F1", 240, y, "OSLO") + pdfAt("F1", 295, y, "NO")
+		amounts += pdfAt("F1", 355, y, amount)
+		bookings = append(bookings, date+" "+payee+" OSLO NO "+amount)
+	}
+
+	for _, page := range []string{dates + payees + towns + amounts, amounts + towns + dates + payees} {
+		wantCount(t, flatText(t, page), 1, bookings...)
 	}
 }
 
