@@ -196,7 +196,10 @@ test("J3: on a phone, a cited PDF opens as text, and its page at a readable size
   await expectReadable(page.getByRole("dialog"));
 });
 
-test("M7: feedback goes only to a knowledge base that contributed @long", async ({ page, open }) => {
+test("M7: feedback goes only to a knowledge base that contributed, or that the user chose @long", async ({
+  page,
+  open,
+}) => {
   const admin = await newTeam("feedback");
   await open("/home", { tenant: admin });
   const count = async (knowledgeBase: string) =>
@@ -209,7 +212,14 @@ test("M7: feedback goes only to a knowledge base that contributed @long", async 
     await page.keyboard.press("Enter");
     await expect(page.getByRole("article").getByText("do not answer the question")).toBeVisible();
     await expect(page.getByRole("group", { name: "Closest passages" })).toHaveCount(0);
-    await expect(button(page, "Not helpful")).toHaveCount(0);
+    await expect(button(page, "Helpful")).toHaveCount(0);
+    await button(page, "Not helpful").click();
+    await page.getByLabel("The answer is missing or incomplete").check();
+    await expect(button(page, "Send feedback")).toBeDisabled();
+    await page.getByLabel("Where should the answer be?").selectOption("handbook");
+    await page.getByLabel("Share this answer").check();
+    await confirm(page, "Send feedback");
+    expect([await count("handbook"), await count("it")]).toEqual([1, 0]);
 
     await page.goto(`${server.url}/console/home`);
     await ask(page, "When is a lost laptop replaced?");
@@ -217,7 +227,7 @@ test("M7: feedback goes only to a knowledge base that contributed @long", async 
     await page.getByLabel("The answer is missing or incomplete").check();
     await confirm(page, "Send feedback");
     await expect.poll(() => count("it")).toBe(1);
-    expect(await count("handbook")).toBe(0);
+    expect(await count("handbook")).toBe(1);
   } finally {
     model.answer = answer;
   }

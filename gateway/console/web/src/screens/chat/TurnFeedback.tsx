@@ -1,4 +1,4 @@
-import { Button, Checkbox, Group, Radio, Stack, Text, Textarea } from "@mantine/core";
+import { Button, Checkbox, Group, NativeSelect, Radio, Stack, Text, Textarea } from "@mantine/core";
 import { AnswerLog } from "@v1/config_pb";
 import { FeedbackKind, type Hit, SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
@@ -31,6 +31,11 @@ function recipientOf({ kb, turn: { hits, searched = [] }, cited }: Props): strin
   return kbOf(cited?.document ?? "") || kb || contributorOf(hits, searched) || kbOf(fallback ?? "");
 }
 
+/** Returns the knowledge bases that a question has reached. */
+function askedKbs({ searched = [] }: Turn): string[] {
+  return searched.filter(({ errorReason }) => !errorReason).map(({ knowledgeBase }) => kbOf(knowledgeBase));
+}
+
 /** A follow-up such as “And for interns?” would tell a reviewer nothing. */
 function reportedQuestion({ end, question }: Turn): string {
   return end?.standaloneQuestion || question;
@@ -39,16 +44,16 @@ function reportedQuestion({ end, question }: Turn): string {
 /** Rates an answer. A bad rating asks for the reason. */
 export function TurnFeedback(props: Props): ReactNode {
   const { turn, cited } = props;
-  const knowledgeBase = recipientOf(props);
+  const recipient = recipientOf(props);
   const give = useCallMutation(giveFeedback, listFeedback);
   const [asksReason, setAsksReason] = useState(false);
   const [given, setGiven] = useState(() => recallRating(turn));
-  if (!knowledgeBase) return null;
+  if (!recipient && askedKbs(turn).length === 0) return null;
 
   const isHelpful = given === FeedbackKind.RIGHT;
   const isUnhelpful = given !== undefined && !isHelpful;
 
-  function send({ kind, comment, shares }: Reason): void {
+  function send(knowledgeBase: string, { kind, comment, shares }: Reason): void {
     const place = cited?.document ? { document: cited.document, chunk: cited.chunk } : {};
     const query = kind === FeedbackKind.RIGHT ? turn.question : reportedQuestion(turn);
     const feedback = { ...place, query, kind, comment };
@@ -71,14 +76,16 @@ export function TurnFeedback(props: Props): ReactNode {
 
   return (
     <Group gap={4}>
-      <Choice
-        label="Helpful"
-        pressed={isHelpful}
-        onChoose={() => give.isPending || send({ kind: FeedbackKind.RIGHT, comment: "", shares: false })}
-      />
+      {recipient && (
+        <Choice
+          label="Helpful"
+          pressed={isHelpful}
+          onChoose={() => give.isPending || send(recipient, { kind: FeedbackKind.RIGHT, comment: "", shares: false })}
+        />
+      )}
       <Choice label="Not helpful" pressed={isUnhelpful} onChoose={() => setAsksReason(true)} />
       {asksReason ? (
-        <ReasonDialog kb={knowledgeBase} turn={turn} change={give} onSend={send} onClose={close} />
+        <ReasonDialog recipient={recipient} turn={turn} change={give} onSend={send} onClose={close} />
       ) : (
         <ErrorAlert error={give.error} />
       )}
@@ -108,14 +115,16 @@ interface Reason {
 }
 
 interface DialogProps {
-  kb: string;
+  /** Without one, the user chooses whose editors learn of the question. */
+  recipient: string;
   turn: Turn;
   change: { isPending: boolean; error: unknown };
-  onSend(reason: Reason): void;
+  onSend(kb: string, reason: Reason): void;
   onClose(): void;
 }
 
-function ReasonDialog({ kb, turn, change, onSend, onClose }: DialogProps): ReactNode {
+function ReasonDialog({ recipient, turn, change, onSend, onClose }: DialogProps): ReactNode {
+  const [kb, setKb] = useState(recipient);
   const [kind, setKind] = useState("");
   const [comment, setComment] = useState("");
   const [shares, setShares] = useState(false);
@@ -126,10 +135,10 @@ function ReasonDialog({ kb, turn, change, onSend, onClose }: DialogProps): React
     <Dialog
       title="What was the problem?"
       action="Send feedback"
-      disabled={!kind || excess > 0}
+      disabled={!kb || !kind || excess > 0}
       change={change}
       onClose={onClose}
-      onSubmit={() => onSend({ kind: Number(kind), comment: comment.trim(), shares })}
+      onSubmit={() => onSend(kb, { kind: Number(kind), comment: comment.trim(), shares })}
     >
       <Radio.Group label="Reason" value={kind} onChange={setKind}>
         <Stack gap="xs" mt={4}>
@@ -137,6 +146,15 @@ function ReasonDialog({ kb, turn, change, onSend, onClose }: DialogProps): React
           <Radio value={String(FeedbackKind.MISSING)} label="The answer is missing or incomplete" />
         </Stack>
       </Radio.Group>
+      {!recipient && (
+        <NativeSelect
+          label="Where should the answer be?"
+          required
+          data={[{ value: "", label: "Choose a knowledge base" }, ...askedKbs(turn)]}
+          value={kb}
+          onChange={(event) => setKb(event.target.value)}
+        />
+      )}
       <Textarea
         label="Details"
         description="Optional. What did you expect?"
@@ -155,7 +173,7 @@ function ReasonDialog({ kb, turn, change, onSend, onClose }: DialogProps): React
         />
       )}
       <Text size="sm" c="dimmed" className="written">
-        The editors of “{kb}” see this feedback, your question and who you are.
+        The editors of {kb ? `“${kb}”` : "that knowledge base"} see this feedback, your question and who you are.
         {reportedQuestion(turn) !== turn.question && ` They get the question as “${reportedQuestion(turn)}”`}
         {isLogAnonymous && " They can also find its answer in the anonymous log."}
       </Text>
