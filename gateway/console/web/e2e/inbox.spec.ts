@@ -63,6 +63,7 @@ test("L10: a complaint becomes a passing test, which fails when the old file ret
 
   await open("/kbs/handbook/quality/feedback", { tenant: admin });
   await link(page, hotelQuestion).click();
+  await expect(page.getByText("Trains are refunded")).toBeVisible(); // the cited passage
   await page.getByText("What the LLM read: 2 passages").click();
   await expect(page.getByRole("region", { name: hotelQuestion })).toContainText(bicycles);
 
@@ -79,6 +80,8 @@ test("L10: a complaint becomes a passing test, which fails when the old file ret
   await button(page, "Resolve").click();
   await dialog.getByLabel("Expected phrase").fill("euros");
   await expect(dialog).toContainText("The wrong answer had this phrase too");
+  await dialog.getByLabel("Expected phrase").fill("50 euros");
+  await expect(dialog).toContainText("The new answer lacks this phrase");
   await dialog.getByLabel("Expected phrase").fill("150 euros");
   await button(dialog, "Resolve").click();
   await link(page, "Run the tests").click();
@@ -92,7 +95,8 @@ test("L10: a complaint becomes a passing test, which fails when the old file ret
   await button(page, "Test the answers").click();
   await button(dialog, "Run").click();
   await expect(page.getByText("1 of 1 answer failed.")).toBeVisible();
-  await expect(page.getByRole("listitem")).toContainText(/130 euros.*lacks “150 euros”.*passed in run 1/s);
+  await expect(page.getByRole("listitem")).toContainText(/130 euros.*lacks “150 euros”.*has changed.*passed in run 1/s);
+  await expect(link(page, "travel.md")).toBeVisible();
   await checkAppearance(page, "inbox-failed-test");
 
   await button(page, "All runs").click();
@@ -108,7 +112,7 @@ test("L10: a missing topic is dismissed, reopened and added @long", async ({ pag
   await ask(page, question);
 
   await link(page, "Quality").click();
-  await link(page, "Inbox").click();
+  await link(page, "1 question got a complaint or no answer").click();
   await link(page, question).click();
   await button(page, "Dismiss").click();
   await button(page, "Reopen").click();
@@ -158,11 +162,24 @@ test("L10: a passage that the widget missed is found, and answered from @long", 
 
   await button(page, "Answer from this passage").click();
   await expect(page.getByRole("checkbox", { name: "office.md" })).toBeChecked();
+  await expect(page.getByRole("dialog")).toContainText("Taxis are not refunded.");
   await page.getByRole("textbox", { name: "Answer", exact: true }).fill(bicycles);
   await button(page, "Verify and save").click();
   await expect(page.getByText("is ready.")).toBeVisible();
   await button(page, "Ask again").click();
   await expect(group(page, "Now")).toContainText(bicycles);
+
+  // Rewriting the answer from another document adds that source, and so its access rule.
+  await page.getByLabel("Words that the document uses").fill("trains");
+  await button(page, "Find the passage").click();
+  await button(page, "Answer from this passage").click();
+  await expect(page.getByRole("checkbox", { name: "office.md" })).toBeChecked();
+  await expect(page.getByRole("checkbox", { name: "travel.md" })).toBeChecked();
+  await expect(link(page, "Read travel.md in a new tab")).toHaveAttribute(
+    "href",
+    "/console/kbs/handbook/documents/travel.md",
+  );
+  await checkAppearance(page, "inbox-rewrite");
 
   const spec = { knowledgeBase: "handbook", documentId: "office.md", displayName: "office.md" };
   await admin.call("DocumentService/CreateDocument", { spec, text: "Bicycles stand in the cellar." });
@@ -170,6 +187,18 @@ test("L10: a passage that the widget missed is found, and answered from @long", 
   await open(inbox, { tenant: admin });
   await expect(link(page, "1 verified answer needs a review")).toBeVisible();
   await checkAppearance(page, "inbox-list");
+});
+
+test("L10: an editor learns why a restricted document closes a tab @long", async ({ page, open }) => {
+  const admin = await newHandbook("locked");
+  const spec = { knowledgeBase: "handbook", documentId: "pay.md", access: { allow: [{ principals: ["group:hr"] }] } };
+  await admin.call("DocumentService/CreateDocument", { spec, text: "Salaries rise in May." });
+
+  await open(inbox, { tenant: server.caller("locked", "editor") });
+  for (const tab of ["Top queries", "Test questions", "Test runs"]) {
+    await link(page, tab).click();
+    await expect(page.getByText(`You may not see the ${tab}`)).toBeVisible();
+  }
 });
 
 test("L10: users are told of the answer log before they ask @long", async ({ page, open }) => {

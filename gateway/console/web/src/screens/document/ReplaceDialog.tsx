@@ -43,8 +43,9 @@ export function ReplaceDialog({ kb, document, onReplaced }: Props): ReactNode {
       onSubmit={(form) => replace.mutate(form, { onSuccess: close })}
       onClose={close}
     >
-      <Text size="sm">
-        The file becomes a new version of this document, which keeps its name, folder, access rule and metadata.
+      <Text size="sm" className="written">
+        The file becomes a new version of {document.displayName || "this document"}, which keeps its name, folder,
+        access rule and metadata.
         {document.expireTime && " An expiry that was set on the document ends with the current version."}
       </Text>
       <TextInput type="file" name="file" label="New file" variant="unstyled" radius={0} required data-autofocus />

@@ -56,7 +56,7 @@ export function DocumentCells({ document, selection }: { document: Document; sel
   );
 }
 
-const waits: Record<string, string> = {
+export const waits: Record<string, string> = {
   VECTOR_OPERATION_LIMIT: "The rate limit for vector operations was reached.",
   CONCURRENCY_LIMIT: "In the queue: other documents are being processed first.",
   STORE_FULL: "Waiting for free disk space on the server.",

@@ -3,8 +3,9 @@ import type { AnswerScore, TestQuestion, TestResult, TestRun } from "@v1/quality
 import type { ReactNode } from "react";
 import { nameOf } from "../../ui/DocumentChoice";
 import { count } from "../../ui/format";
+import { documentPath } from "../../ui/urlParams";
 import { hasFailed, recallAnswer } from "./answerTests";
-import { AskLink, Prose, Row, Rows } from "./parts";
+import { AskLink, Prose, Row, Rows, TextLink } from "./parts";
 
 export function Verdict({ score }: { score?: AnswerScore }): ReactNode {
   return (
@@ -56,6 +57,15 @@ function Result({ kb, questions, run, other, result }: Props & { result: TestRes
     >
       {question ? <AskLink kb={kb} query={question.query} /> : <Text size="sm">Deleted question</Text>}
       {text !== undefined && <Prose text={text || "No answer was found in the documents."} />}
+      {hasFailed(result.answer) &&
+        question?.documents
+          .filter(({ deleted }) => !deleted)
+          .map((document) => (
+            <Text key={document.id} size="sm">
+              Expected source:{" "}
+              <TextLink to={documentPath(`knowledgeBases/${kb}/documents/${document.id}`)}>{nameOf(document)}</TextLink>
+            </Text>
+          ))}
     </Row>
   );
 }
@@ -64,10 +74,17 @@ function reasonsOf({ answer, rank }: TestResult, question?: TestQuestion): (stri
   if (!answer || !hasFailed(answer)) return [];
 
   const phrase = question?.phrase ? `“${question.phrase}”` : "the expected phrase";
-  const documents = question?.documents.map(nameOf).join(" or ") || "an expected document";
+  const documents =
+    question?.documents.map((document) => `“${nameOf(document)}”`).join(" or ") || "an expected document";
+
+  // An outdated file is found and cited as before, so the search is not to blame.
+  const unread =
+    answer.documentsCited > 0
+      ? "It cites the expected document, so check whether that has changed."
+      : "The expected passage was not among those that the LLM read.";
   return [
     answer.phrasesPresent < answer.phrasesExpected && `The answer lacks ${phrase}.`,
     answer.documentsCited < answer.documentsExpected && `The answer does not cite ${documents}.`,
-    rank > 0 ? "The LLM had read the expected passage." : "The expected passage was not among those that the LLM read.",
+    rank > 0 ? "The LLM had read the expected passage." : unread,
   ];
 }

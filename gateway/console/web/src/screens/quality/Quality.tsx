@@ -1,8 +1,10 @@
 import { Stack, Text } from "@mantine/core";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
+import { QualityService, ReviewState } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
 import { useCaller, useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { count } from "../../ui/format";
 import { KbPage } from "../../ui/KbPage";
 import { Spinner } from "../../ui/QueryResult";
@@ -47,9 +49,24 @@ function Parts({ kb, base, tab }: { kb: string; base: KnowledgeBase; tab: string
       {editor && (
         <TabLinks label="Quality" tabs={parts.map(({ id, label }) => ({ label, to: id ? `${home}/${id}` : home }))} />
       )}
+      {editor && tab === "" && <OpenItems kb={kb} />}
       {editor && tab !== "verified" && <DueAnswers kb={kb} />}
       <shown.Part kb={kb} base={base} />
     </Stack>
+  );
+}
+
+function OpenItems({ kb }: { kb: string }): ReactNode {
+  const request = { knowledgeBase: kb, state: ReviewState.OPEN, pageSize: 25 };
+  const { data } = useCallQuery(QualityService.method.listReviewItems, request, { gcTime: 0 });
+  if (!data?.items.length) return null;
+  return (
+    <Text size="sm">
+      <TextLink to={`/kbs/${kb}/quality/inbox`}>
+        {data.nextPageToken && "More than "}
+        {count(data.items.length, "question")} got a complaint or no answer
+      </TextLink>
+    </Text>
   );
 }
 

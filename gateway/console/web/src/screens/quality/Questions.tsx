@@ -8,6 +8,7 @@ import { nameOf } from "../../ui/DocumentChoice";
 import { Section } from "../../ui/Page";
 import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
+import { isLocked, Locked } from "./locked";
 import { AskLink, Row, Rows, TextLink } from "./parts";
 import { QuestionForm } from "./QuestionForm";
 
@@ -16,6 +17,8 @@ const { listTestQuestions, suggestTestQuestions, setTestQuestions, deleteTestQue
 export function Questions({ kb }: { kb: string }): ReactNode {
   const read = useCallQuery(listTestQuestions, { knowledgeBase: kb });
   const [address, change] = useUrlParams();
+  if (isLocked(read.error)) return <Locked what="test questions" />;
+
   const questions = read.data?.questions ?? [];
   const [edited, deleted] = ["edit", "delete"].map((name) => questions.find(({ id }) => id === address.get(name)));
   const close = (): void => change({ edit: "", q: "", delete: "" }, { replace: true });
@@ -35,7 +38,7 @@ export function Questions({ kb }: { kb: string }): ReactNode {
     <>
       <Section
         title="Test questions"
-        about="Queries with known answers, for evaluating search relevance."
+        about="Questions with known answers, which test the search and the LLM."
         actions={actions}
       >
         <QueryResult of={read}>

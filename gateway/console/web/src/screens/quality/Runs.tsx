@@ -11,6 +11,7 @@ import { RelativeTime } from "../../ui/RelativeTime";
 import { useUrlParams } from "../../ui/urlParams";
 import { Verdict } from "./AnswerResults";
 import { AnswerRunForm } from "./AnswerRunForm";
+import { isLocked, Locked } from "./locked";
 import { Numbers, percent, TextLink } from "./parts";
 import { meanRank, Run, titleOf } from "./Run";
 import { RunForm } from "./RunForm";
@@ -22,6 +23,8 @@ export function Runs({ kb }: { kb: string }): ReactNode {
   const read = useCallQuery(QualityService.method.listTestRuns, { knowledgeBase: kb });
   const set = useCallQuery(QualityService.method.listTestQuestions, { knowledgeBase: kb });
   const [address, change] = useUrlParams();
+  if (isLocked(read.error)) return <Locked what="test runs" />;
+
   const number = Number(/^\d{1,9}$/.exec(address.get("run") ?? ""));
   const close = (run?: number): void => change({ new: "", run }, { replace: true });
   return (

@@ -6,10 +6,13 @@ import { count } from "../../ui/format";
 import { Section } from "../../ui/Page";
 import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { RelativeTime } from "../../ui/RelativeTime";
+import { isLocked, Locked } from "./locked";
 import { AskLink, Row, Rows } from "./parts";
 
 export function TopQueries({ kb }: { kb: string }): ReactNode {
   const read = useCallQuery(QualityService.method.listFrequentQueries, { knowledgeBase: kb });
+  if (isLocked(read.error)) return <Locked what="top queries" />;
+
   return (
     <Section
       title="Top queries"

@@ -8,6 +8,7 @@ import { bytes, count, formatEnum, idOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { StateBadge } from "../../ui/StateBadge";
 import { documentPath } from "../../ui/urlParams";
+import { waits } from "../documents/DocumentCells";
 
 const meanings: Partial<Record<DocumentState, string>> = {
   [DocumentState.QUEUED]: "Waiting to be processed",
@@ -56,7 +57,7 @@ function Row({ document, advance }: { document: Document; advance?: Advance }): 
   const facts = [
     bytes(document.sizeBytes),
     document.chunkCount > 0 && count(document.chunkCount, "chunk"),
-    document.error?.message || (waitReason ? `Waiting: ${formatEnum(waitReason)}` : meaning),
+    document.error?.message || waits[waitReason] || (waitReason ? `Waiting: ${formatEnum(waitReason)}` : meaning),
   ];
   return (
     <Stack gap={4} role="group" aria-label={name} aria-live="polite">

@@ -1,15 +1,19 @@
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import { Alert, Text, Textarea, TextInput } from "@mantine/core";
+import { Alert, Anchor, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
+import type { Hit } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
+import { useRouter } from "wouter";
 import { api, invalidate } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { type ChosenDocument, DocumentChoice } from "../../ui/DocumentChoice";
 import { idOf } from "../../ui/format";
 import { fieldValue } from "../../ui/forms";
 import { QueryResult } from "../../ui/QueryResult";
+import { documentPath } from "../../ui/urlParams";
 import { downloadSource } from "../document/source";
+import { Prose } from "../quality/parts";
 import { reviewReason } from "./state";
 
 const dayMillis = 86_400_000;
@@ -20,8 +24,10 @@ interface Props {
   /** The answer to review. Without it, the form reviews the one that `question` has, or creates one. */
   id?: string;
   question?: string;
-  /** The sources that a new answer starts with. */
+  /** The sources to add to the answer. */
   sources?: ChosenDocument[];
+  /** The passage to answer from, which the dialog would cover. */
+  passage?: Hit;
   onSaved(document: Document): void;
   onClose(): void;
 }
@@ -92,12 +98,38 @@ function dateIn(days: number): string {
   return new Date(Date.now() + days * dayMillis).toISOString().slice(0, 10);
 }
 
-function Form({ kb, question, sources = [], stored, onSaved, onClose }: Props & { stored?: Stored }): ReactNode {
-  const verification = stored?.document.verification;
-  const kept = verification?.sources.filter(({ deleted }) => !deleted);
-  const [chosen, setChosen] = useState(
-    kept?.map(({ document, displayName }) => ({ id: idOf(document), displayName })) ?? sources,
+/** A stored answer gains the sources that it is rewritten from, or their access rules would not cover the new text. */
+function initialSources(added: ChosenDocument[], stored?: Stored): ChosenDocument[] {
+  const kept = (stored?.document.verification?.sources ?? [])
+    .filter(({ deleted }) => !deleted)
+    .map(({ document, displayName }) => ({ id: idOf(document), displayName }));
+
+  // An answer that needs a review is found like any document, but cannot be its own source.
+  const known = [idOf(stored?.document.name ?? ""), ...kept.map(({ id }) => id)];
+  return [...kept, ...added.filter(({ id }) => !known.includes(id))];
+}
+
+/** Opens a source in another tab, so that the form keeps its text. */
+function SourceLink({ kb, source: { id, displayName } }: { kb: string; source: ChosenDocument }): ReactNode {
+  const href = useRouter().base + documentPath(`knowledgeBases/${kb}/documents/${id}`);
+  return (
+    <Anchor href={href} target="_blank" size="sm" underline="always" className="written">
+      Read {displayName || id} in a new tab
+    </Anchor>
   );
+}
+
+function Form({
+  kb,
+  question,
+  sources = [],
+  passage,
+  stored,
+  onSaved,
+  onClose,
+}: Props & { stored?: Stored }): ReactNode {
+  const verification = stored?.document.verification;
+  const [chosen, setChosen] = useState(() => initialSources(sources, stored));
   const change = useMutation({ mutationFn: (form: FormData) => save(kb, form, chosen, stored?.document) });
   const reason = reviewReason(verification);
 
@@ -122,8 +154,12 @@ function Form({ kb, question, sources = [], stored, onSaved, onClose }: Props & 
         maxLength={1024}
         defaultValue={stored?.document.displayName ?? question}
       />
+      {passage && <Prose text={passage.text} mediaType={passage.mediaType} />}
       <Textarea name="answer" label="Answer" required rows={6} defaultValue={stored?.answer} />
       <DocumentChoice kb={kb} legend="Based on" chosen={chosen} onChange={setChosen} withoutAnswers />
+      {chosen.map((source) => (
+        <SourceLink key={source.id} kb={kb} source={source} />
+      ))}
       <Text size="xs" c="dimmed">
         {chosen.length > 0
           ? "Only people who may read these documents get the answer. If one changes, the answer needs a review."

@@ -8,6 +8,7 @@ import { element } from "../../../text/dom";
 import { nameOf } from "../../../text/passage";
 import { count } from "../../../ui/format";
 import { documentPath } from "../../../ui/urlParams";
+import { Verified } from "../../../ui/Verified";
 import { Prose, TextLink } from "../parts";
 
 /** A recorded answer, or one that the reviewer has just asked for. */
@@ -22,7 +23,13 @@ export function citedPassages(answer?: ShownAnswer): Hit[] {
   return citedHits(answer?.statements ?? []).flatMap((position) => answer?.passages[position - 1] ?? []);
 }
 
-export function Answer({ answer: { statements, passages, outcome } }: { answer: ShownAnswer }): ReactNode {
+interface Props {
+  answer: ShownAnswer;
+  /** Quotes each cited passage below its source. */
+  quotes?: boolean;
+}
+
+export function Answer({ answer: { statements, passages, outcome }, quotes }: Props): ReactNode {
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     const cite = (_: number, number: number): Node => element("span", { className: "citation" }, String(number));
@@ -33,11 +40,17 @@ export function Answer({ answer: { statements, passages, outcome } }: { answer: 
     <Stack gap={4}>
       <div ref={box} />
       {outcome === AnswerOutcome.NOT_FOUND && <Text>No answer was found in the documents.</Text>}
-      {citedHits(statements).map((position, i) => (
-        <Text key={position} size="sm" className="written">
-          <span className="citation">{i + 1}</span> <Source hit={passages[position - 1]} />
-        </Text>
-      ))}
+      {citedHits(statements).map((position, i) => {
+        const hit = passages[position - 1];
+        return (
+          <div key={position}>
+            <Text size="sm" className="written">
+              <span className="citation">{i + 1}</span> <Source hit={hit} /> {hit?.verified && <Verified />}
+            </Text>
+            {quotes && hit?.text && <Prose text={hit.text} mediaType={hit.mediaType} />}
+          </div>
+        );
+      })}
     </Stack>
   );
 }

@@ -22,7 +22,7 @@ export function Diagnosis({ item, recorded, standIn }: Props): ReactNode {
         {answer ? (
           <>
             <Text fw={600}>{headingOf(recorded)}</Text>
-            <Answer answer={answer} />
+            <Answer answer={answer} quotes />
             <Text size="sm" c="dimmed">
               {explain(answer)}
             </Text>
@@ -71,6 +71,9 @@ function explain(answer: ShownAnswer): string {
   }
   if (answer.outcome === AnswerOutcome.UNCITED) {
     return "The LLM cited no passage, so it may have made this up.";
+  }
+  if (citedPassages(answer).some(({ verified }) => verified)) {
+    return "The LLM prefers a verified answer to other documents. If the cited one has the same mistake, edit it.";
   }
   return "The LLM answers from the passages that the search finds. If a cited one has the same mistake, replace its file.";
 }

@@ -1,4 +1,3 @@
-import { errorOf } from "@granary/errors";
 import { Anchor, Button, Group, NativeSelect, Text } from "@mantine/core";
 import { AnswerLog } from "@v1/config_pb";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
@@ -11,6 +10,7 @@ import { Section } from "../../../ui/Page";
 import { EmptyState, QueryResult } from "../../../ui/QueryResult";
 import { buildQuery, useUrlParams } from "../../../ui/urlParams";
 import { useReviewSettings } from "../../chat/LogNotice";
+import { isLocked } from "../locked";
 import { Row, Rows, TextLink } from "../parts";
 import { Item } from "./Item";
 import { ItemBadge, ItemFacts, titleOf } from "./ItemFacts";
@@ -35,7 +35,7 @@ function Items({ kb }: { kb: string }): ReactNode {
   const request = { knowledgeBase: kb, state, pageSize: 25, pageToken };
   const read = useCallQuery(QualityService.method.listReviewItems, request, { gcTime: 0 });
 
-  if (read.error && errorOf(read.error).reason === "ALL_DOCUMENTS_REQUIRED") {
+  if (isLocked(read.error)) {
     return (
       <EmptyState title="You may not open this inbox">
         Some documents here are restricted. Under Access, Conversations, an admin can let you see the items whose

@@ -42,6 +42,12 @@ export function Item({ kb, base, id }: { kb: string; base: KnowledgeBase; id: st
               {item.state === ReviewState.DISMISSED && (
                 <Alert color="gray">This question is dismissed. It reopens if it goes wrong again.</Alert>
               )}
+              {item.confidential && item.unansweredCount > 0 && (
+                <Alert color="gray">
+                  This question was put to several knowledge bases, and matched none. Each lists it, only for tenant
+                  admins. Dismiss it where it does not belong.
+                </Alert>
+              )}
               {item.feedback.length > 0 && <Reports feedback={item.feedback} />}
               <Diagnosis item={item} recorded={answer} standIn={standIn} />
             </Section>

@@ -34,11 +34,13 @@ interface Verifying {
   kb?: string;
   id?: string;
   sources?: ChosenDocument[];
+  passage?: Hit;
 }
 
-function basedOn({ document, displayName, verified }: Hit): Verifying {
+function basedOn(passage: Hit): Verifying {
+  const { document, displayName, verified } = passage;
   const id = idOf(document);
-  return verified ? { id } : { sources: [{ id, displayName }] };
+  return verified ? { id } : { sources: [{ id, displayName }], passage };
 }
 
 /** The causes of a wrong answer, each with its repair. Correcting the source comes first: it helps every question. */

@@ -100,7 +100,11 @@ function cautionOf(phrase: string, wrong?: ShownAnswer, now?: ShownAnswer): stri
       .replace(/[*_`\\]/g, "")
       .replace(/\s+/g, " ")
       .trim();
-  const has = ({ statements }: ShownAnswer): boolean => fold(answerText(statements)).includes(fold(phrase));
+
+  // As in a test run, “5 days” is not found in “25 days”.
+  const literal = fold(phrase).replace(/[$()+.?[\]^{|}]/g, "\\$&");
+  const pattern = new RegExp(`(^|\\D)${literal}(\\D|$)`);
+  const has = ({ statements }: ShownAnswer): boolean => pattern.test(fold(answerText(statements)));
 
   if (fold(phrase) === "") return "";
   if (now && !has(now)) return "The new answer lacks this phrase, so the test would fail today.";
