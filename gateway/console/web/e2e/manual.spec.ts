@@ -33,7 +33,7 @@ test("the README's picture shows a cited answer from the runbooks @manual @long"
       await server.cli("kb", "create", "runbooks", "--display-name", "Runbooks");
       await server.cli("doc", "add", "runbooks", join(root, "docs/runbooks"), "--wait");
 
-      const size = { width: 1440, height: 674 };
+      const size = { width: 1440, height: 724 };
       await page.setViewportSize(size);
       await open("/home", { tenant: server.caller("dev") });
       await page.getByLabel("Question", { exact: true }).fill("The server uses too much memory. What can I do?");
