@@ -68,6 +68,10 @@ func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *
 
 	ctx = asViewer(ctx)
 	d, err := s.checker.document(ctx, p.Document)
+	state := d.GetVerification().GetState()
+	isVerified := state == v1.VerificationState_VERIFICATION_STATE_VERIFIED ||
+		state == v1.VerificationState_VERIFICATION_STATE_REVIEW_DUE
+
 	hit := &v1.Hit{
 		Document:    p.Document,
 		DisplayName: d.GetDisplayName(),
@@ -77,6 +81,7 @@ func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *
 		Start:       p.Start,
 		End:         p.End,
 		Page:        p.Page,
+		Verified:    isVerified,
 	}
 	if changed = d.GetSearchableVersion() != p.Version; changed || p.End <= p.Start {
 		return hit, changed, err

@@ -31,19 +31,21 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 		for _, c := range s.GetCitations() {
 			h := found.GetHits()[c.GetHit()-1]
 			out.Hits[c.GetHit()-1] = &v1.Hit{
-				Document:    h.GetDocument(),
-				DisplayName: h.GetDisplayName(),
-				MediaType:   h.GetMediaType(),
-				Version:     h.GetVersion(),
-				Chunk:       h.GetChunk(),
-				Headings:    h.GetHeadings(),
-				Start:       h.GetStart(),
-				End:         h.GetEnd(),
-				Page:        h.GetPage(),
-				Figure:      h.GetFigure(),
-				Time:        h.GetTime(),
-				SourceUrl:   h.GetSourceUrl(),
-				Verified:    h.GetVerified(),
+				Document:     h.GetDocument(),
+				DisplayName:  h.GetDisplayName(),
+				Title:        h.GetTitle(),
+				DocumentTime: h.GetDocumentTime(),
+				MediaType:    h.GetMediaType(),
+				Version:      h.GetVersion(),
+				Chunk:        h.GetChunk(),
+				Headings:     h.GetHeadings(),
+				Start:        h.GetStart(),
+				End:          h.GetEnd(),
+				Page:         h.GetPage(),
+				Figure:       h.GetFigure(),
+				Time:         h.GetTime(),
+				SourceUrl:    h.GetSourceUrl(),
+				Verified:     h.GetVerified(),
 			}
 		}
 	}

@@ -48,9 +48,17 @@ test("L10: an editor writes a verified answer, sees it cited, and reviews it aft
   await expect(page.getByRole("group", { name: "Citations" })).toContainText("verified answer");
   await checkAppearance(page, "verified-cited");
 
+  await button(page, "Not helpful").click();
+  await form.getByLabel("The answer is wrong or out of date").check();
+  await form.getByLabel("Share this answer").check();
+  await confirm(page, "Send feedback");
+  await open("/kbs/handbook/quality/inbox", { tenant: editor });
+  await page.getByRole("link", { name: "Can I keep leave?" }).click();
+  await expect(page.getByText("The LLM prefers a verified answer")).toBeVisible();
+  await expect(page.getByText("verified answer", { exact: true })).toHaveCount(1);
+
   await editor.call("DocumentService/DeleteDocument", { name: "knowledgeBases/handbook/documents/leave.md" });
-  await page.goBack();
-  await page.reload();
+  await open("/kbs/handbook/quality/verified", { tenant: editor });
   await expect(page.getByRole("listitem")).toContainText("hidden until it is reviewed");
   await checkAppearance(page, "verified-list");
 
@@ -70,6 +78,10 @@ test("L10: a colleague sees sources by document, and downloads the original @lon
   await expect(sources.getByRole("button")).toHaveText([/^1Five days can be carried over. Ask/, "2Sickness"]);
   await expect(sources.getByText("Leave policy")).toHaveCount(1);
   await expect(sources).toContainText("leave.md · Mar 1, 2026");
+
+  await expect(button(page, "Regenerate")).toBeVisible();
+  await page.reload();
+  await expect(sources).toContainText(/Leave policy.*leave.md · Mar 1, 2026/);
 
   await sources.getByRole("button").first().click();
   const download = page.waitForEvent("download");
