@@ -85,7 +85,7 @@ func (h history) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 	l.next = min(l.next, at)
-	if l.size = wire.PageSize(r.GetPageSize(), 1000); h.kb.Access.InUse() {
+	if l.size = wire.PageSize(r.GetPageSize(), 1000); h.kb.Access.FiltersHistory() {
 		l.reader = h.readerOf(m.GetHeader())
 	}
 	h.readRevisions(c, l)

@@ -128,7 +128,7 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 		limit = maxEventPage
 	}
 	result := w.emptyResult(wt)
-	upTo, restricted := w.Committed(), wt.reader != nil && w.kb.Access.InUse()
+	upTo, restricted := w.Committed(), wt.reader != nil && w.kb.Access.FiltersHistory()
 	docs := w.kb.Documents.View()
 	go func() {
 		page, err := w.cfg.Store.Events(wt.call.Context(), w.ID(), after, limit)

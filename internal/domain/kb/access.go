@@ -55,6 +55,7 @@ type accessState struct {
 	horizon int64                       // erasures up to this revision are no longer in erased
 	served  int                         // documents whose rule reads [Reader.Filter]
 
+	answers   int // verified answers
 	suspended int // see [Document.IsSuspended]
 
 	replaced   map[string][]replacedVersion // by hash
@@ -157,6 +158,9 @@ func (ac *Access) count(d *Document, by int) {
 	}
 	if d.guards().Served != nil || d.inherited != nil {
 		a.served += by
+	}
+	if d.inherited != nil {
+		a.answers += by
 	}
 	if d.inherited != nil && d.inherited.editorsOnly {
 		a.suspended += by

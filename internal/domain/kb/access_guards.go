@@ -152,6 +152,9 @@ func (d *Document) earlierRules(version int64) []*AccessRule {
 
 // eventRules is [Document.earlierRules] for the event at a revision.
 func (d *Document) eventRules(revision int64) []*AccessRule {
+	if d.Verification != nil && revision < d.Verification.FirstRevision {
+		return []*AccessRule{nobodyRule()}
+	}
 	return guardRules(d.guards().all(), func(g Guard) bool { return revision <= g.Revision })
 }
 

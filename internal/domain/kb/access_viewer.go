@@ -72,12 +72,15 @@ func (ac *Access) VisibleGroups(yield func(Group) bool) {
 	ac.docs.View().Groups(func(g Group) bool { return ac.Hides(g.Sample) || yield(g) })
 }
 
+// FiltersHistory reports whether events must pass [Access.HistoryFilter]. A verified answer can hide them without a rule.
+func (ac *Access) FiltersHistory() bool { return ac.InUse() || ac.state != nil && ac.state.answers > 0 }
+
 // HistoryFilter returns a predicate that reports whether the current reader may see what was recorded about a
 // document at a revision. Revision 0 stands for any time. The document's current rule decides, or its last one
 // if it is erased, together with its [Guards]. If they are no longer known, nothing is shown.
 // Use the predicate only inside [Access.As].
 func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
-	if !ac.IsRestricted() {
+	if ac.viewer == nil || !ac.FiltersHistory() {
 		return func(string, int64) bool { return true }
 	}
 	a, hidden := ac.state, make(map[string][]erasedDocument)

@@ -32,7 +32,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentDerived:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.setDerived(e.Derived) })
 	case *DocumentVerified:
-		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Verification = new(e.Verification) })
+		return k.edit(seq, at, e.ID, func(_, d *Document) { e.applyTo(d, seq) })
 	case *DocumentTableDeclared:
 		return k.edit(seq, at, e.Document, func(_, _ *Document) { k.Tables.apply(TableDeclaration(*e)) })
 	case *DocumentStarted:

@@ -26,6 +26,8 @@ type Verification struct {
 	TextChanged bool `json:"text_changed,omitempty"`
 	// FirstVersion is the oldest version that Sources cover. Earlier ones may quote other documents.
 	FirstVersion int64 `json:"first_version,omitempty"`
+	// FirstRevision is the same for its events, which have its question. Only the state has it, and no event.
+	FirstRevision int64 `json:"first_revision,omitempty"`
 }
 
 // VerifiedSource is a document that a verified answer is based on. It has no name or hash, which would outlive an
@@ -47,6 +49,18 @@ type DocumentVerified struct {
 
 // Type implements Event.
 func (*DocumentVerified) Type() string { return "document.verified" }
+
+// applyTo gives the verification to a document that is being changed.
+func (e *DocumentVerified) applyTo(d *Document, seq int64) {
+	v := e.Verification
+	if old := d.Verification; old != nil {
+		v.FirstRevision = old.FirstRevision
+		if v.FirstVersion != old.FirstVersion {
+			v.FirstRevision = seq - 1 // that event has added the reviewed text
+		}
+	}
+	d.Verification = &v
+}
 
 // HasChangedSource reports whether a source has got other content. It accepts nil.
 func (v *Verification) HasChangedSource() bool {
@@ -102,7 +116,7 @@ func (k *KB) verify(r AddRequest, a Addition) (Addition, error) {
 	}
 
 	if existing != nil {
-		v.FirstVersion = firstCoveredVersion(existing, v.Sources, r.Source)
+		v.FirstVersion = k.firstCoveredVersion(existing, v.Sources, r.Source)
 	}
 	a.Events = append(a.Events, &DocumentVerified{ID: a.ID, Verification: v})
 	a.Updated = a.Exists
@@ -163,8 +177,16 @@ func (k *KB) importedVerification(v Verification) Verification {
 }
 
 // firstCoveredVersion returns [Verification.FirstVersion] after a review that gives an answer these sources and text.
-func firstCoveredVersion(d *Document, sources []VerifiedSource, text Source) int64 {
-	isDropped := func(s VerifiedSource) bool { return !slices.Contains(sources, s) }
+func (k *KB) firstCoveredVersion(d *Document, sources []VerifiedSource, text Source) int64 {
+	isDropped := func(s VerifiedSource) bool {
+		// The earlier text of a source may have had fewer readers than the present one.
+		hasOnlyChanged := !s.Deleted && slices.Contains(sources, VerifiedSource{ID: s.ID})
+		if hasOnlyChanged && len(s.rules(k.Document(s.ID))) == 0 {
+			return false
+		}
+		return !slices.Contains(sources, s)
+	}
+
 	switch {
 	case !slices.ContainsFunc(d.Verification.Sources, isDropped):
 		return d.Verification.FirstVersion

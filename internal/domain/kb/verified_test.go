@@ -156,6 +156,51 @@ func TestErasingASourceHidesItsAnswerUntilAReview_L10(t *testing.T) {
 	}
 }
 
+func TestTheHistoryOfAnAnswerIsHiddenWithItsErasedSource_L10(t *testing.T) {
+	f := newAnswerFixture(t, noRule)
+	first := f.Revision()
+	isShown := func(revision int64) (shown bool) {
+		f.Access.As(&Reader{}, func() { shown = f.Access.HistoryFilter()("answer", revision) })
+		return shown
+	}
+	if !isShown(first) {
+		t.Fatal("the events of an open answer are hidden")
+	}
+
+	f.erase("pay")
+	if isShown(first) {
+		t.Error("a viewer sees the events of a hidden answer")
+	}
+
+	f.verifyAnswer("second")
+	f.finish("answer", 1)
+	if isShown(first) || !isShown(f.Revision()) {
+		t.Error("the review shows the earlier question, or hides the new one")
+	}
+
+	events, restored, err := f.RestoreTo(first, []string{"answer"}, false)
+	if err != nil || len(events) > 0 || restored[0].Outcome != RestoreNotKept {
+		t.Errorf("restoring the first text gives %v, %v, %v", events, restored, err)
+	}
+}
+
+func TestAnAnswerCanBeRestoredAfterItsOpenSourceHasChanged_L10(t *testing.T) {
+	f := newAnswerFixture(t, noRule)
+	first := f.Revision()
+	f.put("pay", "other", nil, nil)
+	f.finish("pay", 1)
+	f.verifyAnswer("second", "pay")
+	f.finish("answer", 1)
+
+	events, _, err := f.RestoreTo(first, []string{"answer"}, false)
+	f.apply(events, err)
+	f.finish("answer", 1)
+	f.wantReaders("answer", 3, "ada", "bob")
+	if f.Access.InUse() || f.Document("answer").IsVerified() {
+		t.Error("the restored text has a rule, or counts as verified")
+	}
+}
+
 func TestATokensFilterMustMatchTheSourcesOfAnAnswer_L10(t *testing.T) {
 	f := newAnswerFixture(t, noRule)
 	reader := &Reader{Filter: func(d *Document) bool { return d.Metadata["customer"] != "other" }}

@@ -111,6 +111,11 @@ func (d *Document) withOwnDescription(was *Document, revision int64) *Document {
 // identifies the document, and an old expiry could erase it immediately. Text gets back the rule that it had, in
 // addition to the current one.
 func (k *KB) restore(d, was *Document, input *Input) (events []Event, r Restored) {
+	// Nothing says any more who may read an answer that was based on other sources.
+	if d.predatesSources(was.Live.Version) {
+		return nil, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNotKept, FormerVersion: was.Live.Version}
+	}
+
 	r = Restored{ID: d.ID, Name: was.Name, Outcome: RestoreDone, FormerVersion: was.Live.Version, Version: d.Version}
 	if !d.matchesContent(was, input) {
 		if d.State.Pending() {

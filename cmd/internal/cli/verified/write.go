@@ -100,6 +100,7 @@ func newReviewCmd(a *cmdutil.App) *cobra.Command {
 	}
 	o := addFlags(cmd)
 	answer := cmd.Flags().String("answer", "", `the new answer in Markdown, or "-" for standard input`)
+	a.AddWideningFlag(cmd)
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		d, text, err := read(ctx, s, args[0], args[1])
