@@ -82,7 +82,7 @@ func (t *Set) chunks(ctx context.Context, name string, in extent, maxBytes int) 
 				SourceUrl:     d.GetSourceUrl(),
 				Origin:        d.GetOrigin(),
 				DocumentTime:  d.GetDocumentTime(),
-				Verified:      isVerified(d),
+				Verified:      IsVerified(d),
 				Chunk:         c.GetOrdinal(),
 				Text:          c.GetText(),
 				Headings:      c.GetHeadings(),
@@ -155,8 +155,8 @@ func (t *Set) linksIn(ctx context.Context, name string, p part) (string, error) 
 	return chunklinks.List(whole, ""), nil
 }
 
-// isVerified returns what a search would give as [v1.Hit.Verified].
-func isVerified(d *v1.Document) bool {
+// IsVerified returns what a search would give as [v1.Hit.Verified].
+func IsVerified(d *v1.Document) bool {
 	switch d.GetVerification().GetState() {
 	case v1.VerificationState_VERIFICATION_STATE_VERIFIED, v1.VerificationState_VERIFICATION_STATE_REVIEW_DUE:
 		return d.GetSearchableVersion() == d.GetVersion()

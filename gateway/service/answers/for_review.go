@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/service/review"
+	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/answerlog"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -68,10 +69,6 @@ func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *
 
 	ctx = asViewer(ctx)
 	d, err := s.checker.document(ctx, p.Document)
-	state := d.GetVerification().GetState()
-	isVerified := state == v1.VerificationState_VERIFICATION_STATE_VERIFIED ||
-		state == v1.VerificationState_VERIFICATION_STATE_REVIEW_DUE
-
 	hit := &v1.Hit{
 		Document:    p.Document,
 		DisplayName: d.GetDisplayName(),
@@ -81,7 +78,7 @@ func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *
 		Start:       p.Start,
 		End:         p.End,
 		Page:        p.Page,
-		Verified:    isVerified,
+		Verified:    tools.IsVerified(d),
 	}
 	if changed = d.GetSearchableVersion() != p.Version; changed || p.End <= p.Start {
 		return hit, changed, err
