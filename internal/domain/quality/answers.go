@@ -14,7 +14,9 @@ import (
 func ScoreAnswer(q kb.TestQuestion, text string, cited []string, tokens int64) *kb.AnswerScore {
 	out := &kb.AnswerScore{Tokens: tokens}
 	if phrase := withoutMarkup(q.Phrase); phrase != "" {
-		if out.PhrasesExpected = 1; containsPhrase(withoutMarkup(text), phrase) {
+		// A phrase may name the address of a link, or run across its edge.
+		out.PhrasesExpected = 1
+		if containsPhrase(withoutMarkup(text), phrase) || containsPhrase(asDisplayed(text), phrase) {
 			out.PhrasesPresent = 1
 		}
 	}
@@ -32,6 +34,11 @@ var emphasis = strings.NewReplacer("*", "", "_", "", "`", "", `\`, "")
 func withoutMarkup(text string) string {
 	return kb.FoldText(emphasis.Replace(html.UnescapeString(text)))
 }
+
+var inlineLink = regexp.MustCompile(`\[([^\[\]]*)\]\((?:[^()]|\([^()]*\))*\)`)
+
+// asDisplayed is [withoutMarkup] with only the labels of links.
+func asDisplayed(text string) string { return withoutMarkup(inlineLink.ReplaceAllString(text, "$1")) }
 
 // containsPhrase does not find "8 days" in "18 days".
 func containsPhrase(text, phrase string) bool {

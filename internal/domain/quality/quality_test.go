@@ -51,3 +51,14 @@ func TestTheLastWordOnAHitMakesTheQuestion_C6(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
+
+func TestAPhraseMayRunAcrossMarkup_L10(t *testing.T) {
+	const text = "Ask the [**People** team](https://example.com/a_(b)) for 18 days."
+	for phrase, want := range map[string]int{"the people team for": 1, "example.com": 1, "the team": 0} {
+		q := kb.TestQuestion{Phrase: phrase}
+		rank, score := quality.Rank(q, []quality.Hit{{Text: text}}), quality.ScoreAnswer(q, text, nil, 0)
+		if rank != want || score.PhrasesPresent != want {
+			t.Errorf("%q: rank %d and %d phrases, want %d", phrase, rank, score.PhrasesPresent, want)
+		}
+	}
+}

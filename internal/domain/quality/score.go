@@ -22,8 +22,10 @@ type Hit struct {
 func Rank(q kb.TestQuestion, hits []Hit) int {
 	phrase := kb.FoldText(q.Phrase)
 	return 1 + slices.IndexFunc(hits, func(h Hit) bool {
-		return (len(q.Documents) == 0 || slices.Contains(q.Documents, h.Document)) &&
-			strings.Contains(kb.FoldText(h.Text), phrase)
+		if len(q.Documents) > 0 && !slices.Contains(q.Documents, h.Document) {
+			return false
+		}
+		return strings.Contains(kb.FoldText(h.Text), phrase) || strings.Contains(asDisplayed(h.Text), phrase)
 	})
 }
 
