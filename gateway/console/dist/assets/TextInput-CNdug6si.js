@@ -1,1 +1,0 @@
-import{An as e,On as t,bn as n}from"./index-Dq5rvrPm.js";import{t as r}from"./InputBase-BbLAI-lC.js";var i=e(),a=n(e=>{let n=t([`Input`,`InputWrapper`,`TextInput`],null,e);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

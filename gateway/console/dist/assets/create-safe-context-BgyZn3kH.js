@@ -1,1 +1,0 @@
-import{cr as e,nr as t}from"./index-Dq5rvrPm.js";var n=e(t(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};
