@@ -57,7 +57,7 @@ func TestAPhraseMayRunAcrossMarkup_L10(t *testing.T) {
 	for phrase, want := range map[string]int{"the people team for": 1, "example.com": 1, "the team": 0} {
 		q := kb.TestQuestion{Phrase: phrase}
 		rank, score := quality.Rank(q, []quality.Hit{{Text: text}}), quality.ScoreAnswer(q, text, nil, 0)
-		if rank != want || score.PhrasesPresent != want {
+		if rank != want || int(score.PhrasesPresent) != want {
 			t.Errorf("%q: rank %d and %d phrases, want %d", phrase, rank, score.PhrasesPresent, want)
 		}
 	}

@@ -104,7 +104,11 @@ function cautionOf(phrase: string, wrong?: ShownAnswer, now?: ShownAnswer): stri
   // As in a test run, “5 days” is not found in “25 days”.
   const literal = fold(phrase).replace(/[$()+.?[\]^{|}]/g, "\\$&");
   const pattern = new RegExp(`(^|\\D)${literal}(\\D|$)`);
-  const has = ({ statements }: ShownAnswer): boolean => pattern.test(fold(answerText(statements)));
+  const has = ({ statements }: ShownAnswer): boolean => {
+    const text = fold(answerText(statements));
+    const withoutLinks = text.replace(/\[([^[\]]*)\]\((?:[^()]|\([^()]*\))*\)/g, "$1");
+    return pattern.test(text) || pattern.test(withoutLinks);
+  };
 
   if (fold(phrase) === "") return "";
   if (now && !has(now)) return "The new answer lacks this phrase, so the test would fail today.";
