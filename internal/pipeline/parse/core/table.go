@@ -168,7 +168,7 @@ func (t *TableText) continuesTable(rows []TableRow) bool {
 			return !fitsColumns(rows[at].Cells, r) && misfits(t.header, r) == 0
 		})
 	}
-	if emphasizedHeader(rows) == at && misfits(rows[at].Cells, t.firstRecord) == 0 {
+	if emphasizedHeader(rows) == at && misfits(rows[at].Cells, t.firstRecord) == 0 && !t.mayLeadGroup(rows[at]) {
 		return false
 	}
 

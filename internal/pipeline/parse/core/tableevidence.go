@@ -128,8 +128,10 @@ func (h proposedHeader) isForm() bool {
 	case h.count(values, isValue) > 0:
 		return h.count(labels, isValue) == 0 // "Budget | $280"
 	}
+
+	hasLabels := func(r TableRow) bool { return hasCommonLabels(r) || hasColons(r) }
 	return h.count(values, isLabel)+h.count(values, isYear) == 0 &&
-		hasCommonLabels(h.TableRow) && 2*countOf(h.body, hasCommonLabels) >= len(h.body)
+		hasCommonLabels(h.TableRow) && 2*countOf(h.body, hasLabels) >= len(h.body)
 }
 
 // mayBeForm reports whether nothing speaks against reading each row as labels with their values.
@@ -220,12 +222,14 @@ func fitsColumns(names []string, r TableRow) bool {
 func (t *TableText) isRecord(r TableRow) bool {
 	columns := r.columns()
 	if len(columns) < 2 {
-		return !endsInColon(r.text(columns[0])) || len(r.text(columns[0])) > RepeatBytes
+		return !t.isNote(r.text(columns[0]), columns[0])
 	}
 
 	// Names that are merged downwards appear again in the last row of their header.
 	isOwnName := func(i int) bool { return i < len(t.header) && r.text(i) == t.header[i] }
-	if !fitsColumns(t.header, r) || 2*countOf(columns, isOwnName) >= len(columns) {
+	ownNames := countOf(columns, isOwnName)
+	repeatsHeader := 2*ownNames >= len(columns) && (ownNames > 1 || r.Emphasis != nil)
+	if repeatsHeader || !fitsColumns(t.header, r) {
 		return false
 	}
 
@@ -247,6 +251,16 @@ func (t *TableText) isRecord(r TableRow) bool {
 	// A first column may be bold in all records.
 	isLikeFirstRecord := len(columns) == 2 && t.firstRecord.labels(label, value)
 	return isLikeFirstRecord || !r.isFields()
+}
+
+// isNote reports whether the only cell of a row is no value of its column, such as a remark below serial numbers.
+func (t *TableText) isNote(cell string, column int) bool {
+	if endsInColon(cell) && len(cell) <= RepeatBytes {
+		return true
+	}
+
+	isPhrase := shapeOf(cell) <= shapeSentence && strings.Contains(cell, " ")
+	return isPhrase && column == firstFilled(t.header) && t.isNumericColumn(column)
 }
 
 // isMisplacedLabel reports whether a cell belongs to its neighbor, and not to its column.
@@ -272,6 +286,16 @@ func (t *TableText) startsTable(r TableRow) bool {
 	// Emphasis alone may highlight a record, or the title of a group.
 	labels := countOf(r.Cells, isLabel)
 	return 2*labels > Filled(r.Cells) || labels > 0 && t.strayRows > 0 || !fitsColumns(t.header, r)
+}
+
+// mayLeadGroup reports whether an emphasized row after an empty one may be the first record of a group.
+func (t *TableText) mayLeadGroup(r TableRow) bool {
+	if misfits(t.header, r) > 0 || countOf(r.Cells, isLabel) > 0 || !r.mayBeHighlighted(t.previous) {
+		return false
+	}
+
+	// That it has no common name of a column says little if the header has none either.
+	return countOf(t.header, isLabel) > 0 || !r.emphasis(firstFilled(r.Cells)).Shaded
 }
 
 // startsSection reports whether a row has titles side by side, each over several columns of the current header.

@@ -65,6 +65,14 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 			"*Bin|*Grain|*May|*June/All|All|9|8/*Code|*Name||/N|Rye|4|5",
 			"Bin: All; Grain: All; May: 9; June: 8/Bin: Code; Grain: Name/Bin: N; Grain: Rye; May: 4; June: 5",
 		},
+		"a form whose first value is bold too": {
+			"*Project title|*Windmill/*Sponsor:|Ida/*Millwright:|Bo",
+			"Project title | Windmill/Sponsor: | Ida/Millwright: | Bo",
+		},
+		"a remark below serial numbers": {
+			"*Lot|*Grain|*Bin/1|Rye|North/2||/Keep them dry||",
+			"Lot: 1; Grain: Rye; Bin: North/Lot: 2/Keep them dry",
+		},
 		"a bold record": {
 			"*Grain|*Bin/Rye|North wing/*Oats|*Loft/Bran|South wing",
 			"Grain: Rye; Bin: North wing/Grain: Oats; Bin: Loft/Grain: Bran; Bin: South wing",
