@@ -288,6 +288,11 @@ func (env reviewEnv) everyRouteIsLogged() {
 		}
 	}
 
+	const unstored = `"model": "handbook", "input": "office hours", "store": false`
+	if status, _ := respond(env.T, env.server, unstored); status != http.StatusOK {
+		env.Fatalf("an answer that is not stored, and so not logged: %d", status)
+	}
+
 	if oldest := env.wantItems(env.admin, reviewLogged, 4)[3]; oldest.GetUser() != "bob" {
 		env.Errorf("the entry of a scoped token is %v", oldest)
 	}

@@ -157,6 +157,9 @@ func (r *request) question(followReferences bool) (*v1.AskRequest, error) {
 		return nil, err
 	}
 	out.Store, out.PreviousAnswerId = r.stores(), cmp.Or(answerID, out.GetPreviousAnswerId())
+	if !r.stores() { // that has always meant that nothing is stored
+		out.AnnouncedLog = v1.AnswerLog_ANSWER_LOG_OFF
+	}
 	if r.Previous != nil {
 		out.PreviousAnswerId = strings.TrimPrefix(*r.Previous, idPrefix)
 	}
