@@ -35,6 +35,7 @@ var values = map[string]string{
 	"$link":    "grni_dev_x4kq2mzt7bnw5hd3ry6cfa2plv_5f0c9e1a7b3d4c28",
 	"$session": "grnm_dev_h6wd3zq5nkt2yb7rc4mxe2ajuf_9b2e4d7c1a6f3e80",
 	"$id":      "c5xk2mzt7bnw4hd3ry6cfa2plv",
+	"$item":    "5f0c9e1a7b3d4c289b2e4d7c",
 	"$hook":    "webhooks/tqz5x7k2m4ab",
 	"$file":    "files/file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 	"$(base64": "KLUv/SAAAQAA",

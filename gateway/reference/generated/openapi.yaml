@@ -2865,7 +2865,7 @@ paths:
               knowledgeBase: handbook
               feedback:
                 query: opening hours
-                rating: 4
+                rating: 2
                 comment: holidays are missing
       responses:
         "200":
@@ -3438,7 +3438,7 @@ paths:
               $ref: "#/components/schemas/GetReviewItemRequest"
             example:
               knowledgeBase: handbook
-              id: ID
+              id: 5f0c9e1a7b3d4c289b2e4d7c
       responses:
         "200":
           description: Success.
@@ -3469,7 +3469,7 @@ paths:
               $ref: "#/components/schemas/UpdateReviewItemRequest"
             example:
               knowledgeBase: handbook
-              id: ID
+              id: 5f0c9e1a7b3d4c289b2e4d7c
               state: REVIEW_STATE_RESOLVED
       responses:
         "200":
