@@ -95,6 +95,9 @@ func TestEveryRPCPassesItsOriginToGrains_I1(t *testing.T) {
 			case *nodev1.TenantCall_Get, *nodev1.TenantCall_DescribeTenant: // the first of several calls
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{
 					Limits: &v1.TenantLimits{DocumentsPerKnowledgeBase: 10, StorageBytes: 1 << 20}}}}, nil
+			case *nodev1.TenantCall_GetReviewSettings:
+				settings := &nodev1.TenantReply_ReviewSettings{ReviewSettings: &v1.ReviewSettings{}}
+				return &nodev1.TenantReply{Result: settings}, nil
 			case *nodev1.TenantCall_ListRoles,
 				*nodev1.TenantCall_ListWorkspaces,
 				*nodev1.TenantCall_ListKeys,
@@ -136,6 +139,11 @@ func TestEveryRPCPassesItsOriginToGrains_I1(t *testing.T) {
 			t.Errorf("%s asked %d grains", m.Name(), len(calls))
 		}
 		for _, a := range calls {
+			// The gateway reads these for any caller, even a public key, and no journal records that.
+			if call, _ := a.msg.(*nodev1.TenantCall); call.GetGetReviewSettings() != nil {
+				continue
+			}
+
 			h := headerOf(a.msg)
 			if h.GetPrincipal() != subject || h.GetRemote() != "127.0.0.1" || h.GetRequestId() != "request-7" ||
 				h.GetTenant() != "acme" ||

@@ -120,13 +120,21 @@ func checkSeventh(t *testing.T, s *server, release, fixture string) {
 	}
 	s.checkProvisioning()
 	s.checkRedaction()
-	checkOutdated(t, s)
 
 	// The release read 10% as 10. Queries and the filters of keys rely on that, so another import keeps the scale.
 	s.run("acme", "doc", "import", "mill", workbookPath(), "--wait")
 	if sum := s.run("acme", "sql", "mill", sumOfRebates); !strings.Contains(sum, "\n40\n") {
 		t.Errorf("the percentages no longer add up to 40:\n%s", sum)
 	}
+
+	if fixture == "database" { // a cluster can still be rolled back
+		s.run(asOperator, "cluster", "upgrade", "--finish")
+		s.await("the end of the upgrade", func() bool {
+			_, _, code := s.try("acme", nil, "doc", "list", "mill", "--reader", "outdated")
+			return code == 0
+		})
+	}
+	checkOutdated(t, s)
 }
 
 // checkRedaction expects that the journal has lost the fields of the erased record, and kept those of the next one.

@@ -24,7 +24,10 @@ func VerificationOf(kbID string, v *granaryv1.Verification) (*kb.Verification, e
 	for _, s := range v.GetSources() {
 		id := ResourceID(s.GetDocument())
 		if s.GetDocument() != id && s.GetDocument() != DocumentName(kbID, id) {
-			return nil, apierror.InvalidField("spec.verification.sources", "must be documents of the same knowledge base")
+			return nil, apierror.InvalidField(
+				"spec.verification.sources",
+				"must be documents of the same knowledge base",
+			)
 		}
 
 		source := kb.VerifiedSource{ID: id, Deleted: s.GetDeleted(), WasRestricted: s.GetWasRestricted()}

@@ -148,7 +148,8 @@ func (s *Service) checkOutdated(ctx context.Context, r *Report) {
 
 		err = cmp.Or(err, countErr)
 		for _, kb := range slices.Sorted(maps.Keys(counts)) {
-			r.Warnf(`As an editor of that tenant, run "granary doc reprocess `+kb+` --outdated". It shows the cost first.`,
+			command := "granary doc reprocess " + kb + " --outdated"
+			r.Warnf(`As an editor of that tenant, run "`+command+`". It shows the cost first.`,
 				"an older reader has processed %d of the documents in %s of tenant %s", counts[kb], kb, tenant)
 		}
 	}

@@ -40,9 +40,15 @@ func TestAScanThatIsReadInPartsHasTheSameText_A10(t *testing.T) {
 	}
 
 	// Pages 3 and 9 are left to the last parse.
-	known := read(9, pipeline.ScanPlan{MaySplit: true}, 2).ScanPart.ScanReadings
-	maps.Copy(known.ByPicture, read(9, pipeline.ScanPlan{FirstPage: 4, LastPage: 8}, 5).ScanPart.ByPicture)
+	first := read(9, pipeline.ScanPlan{MaySplit: true}, 2)
+	middle := read(9, pipeline.ScanPlan{FirstPage: 4, LastPage: 8}, 5)
+	known := first.ScanPart.ScanReadings
+	maps.Copy(known.ByPicture, middle.ScanPart.ByPicture)
 	got, want := read(9, pipeline.ScanPlan{Known: known}, 2), read(9, pipeline.ScanPlan{}, 9)
+
+	// Each parse returns the results of its own calls of OCR.
+	got.OCRResults.Merge(first.OCRResults)
+	got.OCRResults.Merge(middle.OCRResults)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
