@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/gateway/service/review"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/answerlog"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -18,7 +18,7 @@ import (
 // reviewedPassageBytes is how much of a passage a reviewer sees without opening its document.
 const reviewedPassageBytes = 8 << 10
 
-// SharedRecord implements [review.Answers].
+// SharedRecord implements [service.SharedAnswers].
 func (s ForSearch) SharedRecord(ctx context.Context, knowledgeBase, feedbackID string) (*answerlog.Record, error) {
 	if s.cfg.Conversations == nil {
 		return nil, nil
@@ -40,8 +40,8 @@ func (s ForSearch) SharedRecord(ctx context.Context, knowledgeBase, feedbackID s
 	}, nil
 }
 
-// NewSourceReader implements [review.Answers].
-func (s ForSearch) NewSourceReader() review.SourceReader {
+// NewSourceReader implements [service.SharedAnswers].
+func (s ForSearch) NewSourceReader() service.SourceReader {
 	return sourceReader{answers(s).newSourceChecker(nil)}
 }
 
@@ -55,13 +55,13 @@ func asViewer(ctx context.Context) context.Context {
 	return caller.WithCall(ctx, &reader)
 }
 
-// MayRead implements [review.SourceReader].
+// MayRead implements [service.SourceReader].
 func (s sourceReader) MayRead(ctx context.Context, r *answerlog.Record) (bool, error) {
 	turn := storedTurn{Documents: slices.Sorted(maps.Keys(r.Sources)), Versions: r.Sources, Asked: r.Asked}
 	return s.checker.isReadable(asViewer(ctx), turn)
 }
 
-// ReadPassage implements [review.SourceReader].
+// ReadPassage implements [service.SourceReader].
 func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *v1.Hit, changed bool, _ error) {
 	if p.Document == "" {
 		return &v1.Hit{DisplayName: p.Name, Text: p.Text}, false, nil

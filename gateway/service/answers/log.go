@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/gateway/service/review"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/answertext"
@@ -156,7 +156,7 @@ func (s answers) keepRecord(ctx context.Context, id string, kind answerlog.Kind,
 	r.ErasedWith = append(slices.Clone(r.ErasedWith), rpc.KnowledgeBasesPrefix+id)
 
 	settings, err := s.ReadReviewSettings(ctx)
-	policy := review.PolicyOf(settings)
+	policy := service.LogPolicy(settings)
 	if err != nil || !policy.Keeps(key) {
 		return err
 	}
@@ -187,7 +187,7 @@ func (s answers) isStillValid(
 	}
 
 	now, err := s.ReadReviewSettings(ctx)
-	if err != nil || !review.PolicyOf(now).Keeps(key) || now.GetRetentionDays() < before.GetRetentionDays() {
+	if err != nil || !service.LogPolicy(now).Keeps(key) || now.GetRetentionDays() < before.GetRetentionDays() {
 		return false, err
 	}
 	return ForSearch(s).NewSourceReader().MayRead(ctx, r)

@@ -4,23 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protojson"
-
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/answerlog"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // maxTaggedEntries is how many entries of the log with a question's tag are searched for that question.
 const maxTaggedEntries = 100
-
-// DecodeAnswer returns the answer of a record, which is empty if only its sources were recorded.
-func DecodeAnswer(r *answerlog.Record) (*v1.GetAnswerResponse, error) {
-	answer := &v1.GetAnswerResponse{}
-	if len(r.Answer) == 0 {
-		return answer, nil
-	}
-	return answer, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(r.Answer, answer)
-}
 
 // answerOf returns the answer to show with an item, or nil.
 func (r *reviewer) answerOf(ctx context.Context, it *item) (*v1.ReviewedAnswer, error) {
@@ -61,7 +51,7 @@ func (r *reviewer) withPassages(
 	record *answerlog.Record,
 	feedbackID string,
 ) (*v1.ReviewedAnswer, error) {
-	answer, err := DecodeAnswer(record)
+	answer, err := service.DecodeAnswer(record)
 	if err != nil || len(record.Answer) == 0 {
 		return nil, err
 	}

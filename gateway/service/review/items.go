@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/quality/searchlog"
@@ -185,7 +186,7 @@ func (r *reviewer) loggedItem(ctx context.Context, key answerlog.Key) (*item, er
 		isConfidential = isConfidential || !strings.HasPrefix(source, rpc.KnowledgeBasesPrefix+r.knowledgeBase+"/")
 	}
 
-	answer, err := DecodeAnswer(record)
+	answer, err := service.DecodeAnswer(record)
 	return &item{position: key.ID(), record: record, ReviewItem: &v1.ReviewItem{
 		Id:           loggedPrefix + key.ID(),
 		Question:     record.Question,

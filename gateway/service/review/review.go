@@ -22,33 +22,15 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Answers reads what users have shared from their saved conversations, and the sources of answers.
-type Answers interface {
-	// FilterShared returns the ids of the feedback that has the answer of a saved turn.
-	FilterShared(ctx context.Context, knowledgeBase string, feedbackIDs []string) ([]string, error)
-	// SharedRecord returns that answer, or nil. It checks no source.
-	SharedRecord(ctx context.Context, knowledgeBase, feedbackID string) (*answerlog.Record, error)
-	// NewSourceReader returns a reader for one call.
-	NewSourceReader() SourceReader
-}
-
-// SourceReader reads as the caller, and looks up each document once.
-type SourceReader interface {
-	// MayRead reports whether the caller may still read all sources of a record.
-	MayRead(ctx context.Context, r *answerlog.Record) (bool, error)
-	// ReadPassage returns a passage, without its text if the document has changed.
-	ReadPassage(ctx context.Context, p answerlog.Passage) (hit *v1.Hit, changed bool, err error)
-}
-
 // Service has the methods of the inbox and its settings.
 type Service struct {
 	backend *service.Backend
 	entries answerlog.Entries // may be nil
-	answers Answers
+	answers service.SharedAnswers
 }
 
 // New returns the service.
-func New(backend *service.Backend, entries answerlog.Entries, answers Answers) Service {
+func New(backend *service.Backend, entries answerlog.Entries, answers service.SharedAnswers) Service {
 	return Service{backend: backend, entries: entries, answers: answers}
 }
 

@@ -19,7 +19,7 @@ type reviewer struct {
 	knowledgeBase string // its id
 	settings      *v1.ReviewSettings
 	inbox         *nodev1.Inbox
-	sources       SourceReader
+	sources       service.SourceReader
 }
 
 // admit reads the inbox of a knowledge base, or with logOnly just checks that the caller may.
@@ -73,7 +73,7 @@ func (r *reviewer) listKeys(ctx context.Context, kind answerlog.Kind) ([]answerl
 	}
 
 	keys, err := r.answerLog(ctx).List(ctx, r.knowledgeBase, kind)
-	return slices.DeleteFunc(keys, func(k answerlog.Key) bool { return !PolicyOf(r.settings).Keeps(k) }), err
+	return slices.DeleteFunc(keys, func(k answerlog.Key) bool { return !service.LogPolicy(r.settings).Keeps(k) }), err
 }
 
 // readableRecords returns the records of some feedback that the reviewer may read, by the feedback's id.

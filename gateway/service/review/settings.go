@@ -5,19 +5,9 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/answerlog"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
-
-// PolicyOf returns the entries that some settings allow.
-func PolicyOf(s *v1.ReviewSettings) answerlog.Policy {
-	return answerlog.Policy{
-		Anonymous: s.GetAnswerLog() >= v1.AnswerLog_ANSWER_LOG_ANONYMOUS,
-		Named:     s.GetAnswerLog() == v1.AnswerLog_ANSWER_LOG_NAMED,
-		Days:      s.GetRetentionDays(),
-	}
-}
 
 // GetReviewSettings implements the service.
 func (s Service) GetReviewSettings(
@@ -53,5 +43,5 @@ func (s Service) enforceSettings(ctx context.Context) error {
 	if err != nil || s.entries == nil {
 		return err
 	}
-	return s.answerLog(ctx).Restrict(ctx, PolicyOf(current))
+	return s.answerLog(ctx).Restrict(ctx, service.LogPolicy(current))
 }

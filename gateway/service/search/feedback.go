@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/gateway/service/review"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -126,7 +126,7 @@ func (s qualities) GetSharedAnswer(
 			"The answer is not available. It was not shared, was deleted, or used a document that you may not read.")
 	}
 
-	answer, err := review.DecodeAnswer(record)
+	answer, err := service.DecodeAnswer(record)
 	if err != nil {
 		return nil, err
 	}

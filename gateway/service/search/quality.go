@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/gateway/service/review"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -12,7 +11,7 @@ import (
 // qualities serves granary.v1.QualityService.
 type qualities struct {
 	Searcher
-	review.Service
+	Inbox
 	answers Answers
 }
 
