@@ -29,17 +29,18 @@ func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_M10_INV17_INV18(t *testi
 	allow("user:ada")
 
 	name := func(id string) string { return "knowledgeBases/" + kb + "/documents/" + id }
+	add := func(spec *v1.DocumentSpec) {
+		spec.KnowledgeBase, spec.Metadata = kb, map[string]string{"team": "red"}
+		text := &v1.CreateDocumentRequest_Text{Text: "The salary of the " + spec.GetDocumentId() + " role."}
+		ok(owner.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{Spec: spec, Source: text}))(t)
+		owner.Settle(t, name(spec.GetDocumentId()))
+	}
 	for id, rule := range map[string]*v1.AccessRule{"deleted": nil, "moved": nil, "open": nil, "ruled": {Id: "staff"}} {
-		ok(owner.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{
-			Spec: &v1.DocumentSpec{
-				KnowledgeBase: kb,
-				DocumentId:    id,
-				Access:        rule,
-				Metadata:      map[string]string{"team": "red"},
-			},
-			Source: &v1.CreateDocumentRequest_Text{Text: "The salary of the " + id + " role."},
-		}))(t)
-		owner.Settle(t, name(id))
+		add(&v1.DocumentSpec{DocumentId: id, Access: rule})
+
+		// L10: a verified answer comes and goes with its source.
+		verification := &v1.Verification{Sources: []*v1.VerifiedSource{{Document: id}}}
+		add(&v1.DocumentSpec{DocumentId: id + "-answer", MediaType: "text/plain", Verification: verification})
 	}
 
 	scope := &v1.TokenScope{
@@ -53,8 +54,13 @@ func TestRevocationsAndSettingsHoldOnAReplicaAtOnce_A11_M10_INV17_INV18(t *testi
 
 	// On a busy machine the owner may answer. Every response must be right, and one must be the replica's.
 	searches := 0
-	wantOnReplica := func(ids ...string) {
+	wantOnReplica := func(sources ...string) {
 		t.Helper()
+		var ids []string
+		for _, id := range sources {
+			ids = append(ids, id, id+"-answer")
+		}
+
 		answered := func() float64 { return other.Metrics(t).Sum("granary_replica_searches_total", "outcome", "answered") }
 		before := answered()
 		nodetest.Await(t, "a search on the replica", func() bool {
