@@ -55,7 +55,7 @@ func TestAPIReferenceHasEveryReason(t *testing.T) {
 	page := readAPIPage(t)
 	for heading, files := range map[string][]string{
 		"Reasons": {"../internal/domain/apierror/reasons.go"},
-		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
+		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../actors/ingest/reread.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
 			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/transcribe/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), documentedReasons(page, heading)
@@ -116,7 +116,7 @@ func reasonIn(n ast.Node) string {
 	var value ast.Expr
 	switch n := n.(type) {
 	case *ast.ValueSpec:
-		if strings.HasPrefix(n.Names[0].Name, "Reason") && len(n.Values) == 1 {
+		if strings.HasPrefix(strings.ToLower(n.Names[0].Name), "reason") && len(n.Values) == 1 {
 			value = n.Values[0]
 		}
 	case *ast.KeyValueExpr:
