@@ -92,7 +92,7 @@ func newReviewCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "review KB ID",
 		Short: "Confirm or change a verified answer",
-		Long: `You become its author, and its next review is set anew. It keeps the sources that still exist, unless
+		Long: `You become its author, and its review date is reset. It keeps the sources that still exist, unless
 --source replaces them. The access rule of a source that it loses no longer applies to it.`,
 		Example: `  granary verified review handbook "Can I carry over leave?"
   granary verified review handbook "Can I carry over leave?" --answer "Yes, ten days."`,
