@@ -121,6 +121,8 @@ const (
 	ReasonAnswerNotFound        = "ANSWER_NOT_FOUND"
 	ReasonConversationNotFound  = "CONVERSATION_NOT_FOUND"
 	ReasonConversationFull      = "CONVERSATION_FULL"
+	ReasonAttachmentTooLarge    = "ATTACHMENT_TOO_LARGE"
+	ReasonAttachmentUnreadable  = "ATTACHMENT_UNREADABLE"
 	ReasonAnswerCanceled        = "ANSWER_CANCELED"
 	ReasonConversationsDisabled = "CONVERSATIONS_DISABLED"
 	ReasonResearchNotAllowed    = "RESEARCH_NOT_ALLOWED"

@@ -80,6 +80,7 @@ const (
 	FeatureHandovers
 
 	FeatureReview
+	FeatureAttachments
 
 	FeatureLiveRestore
 
@@ -178,6 +179,9 @@ var features = [featureCount]struct {
 	},
 
 	FeatureReview: {FormatEighth, "resolving items of the inbox, and the answer log"},
+
+	// An earlier release would not erase them with their conversation.
+	FeatureAttachments: {FormatEighth, "attachments in saved or stored conversations"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

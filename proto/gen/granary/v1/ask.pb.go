@@ -157,8 +157,13 @@ type AskRequest struct {
 	AnnouncedLog AnswerLog `protobuf:"varint,14,opt,name=announced_log,json=announcedLog,proto3,enum=granary.v1.AnswerLog" json:"announced_log,omitempty"`
 	// Requests AskResponse.answer_token.
 	WithAnswerToken bool `protobuf:"varint,15,opt,name=with_answer_token,json=withAnswerToken,proto3" json:"with_answer_token,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Up to 10 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+	// With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
+	// of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
+	// while the files are parsed, also before the turn_id of a background answer.
+	Attachments   []*Attachment `protobuf:"bytes,16,rep,name=attachments,proto3" json:"attachments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AskRequest) Reset() {
@@ -394,18 +399,100 @@ func (x *AskRequest) GetWithAnswerToken() bool {
 	return false
 }
 
+func (x *AskRequest) GetAttachments() []*Attachment {
+	if x != nil {
+		return x.Attachments
+	}
+	return nil
+}
+
+// A file that is attached to a question. It has either content or text.
+type Attachment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The file name, which citations show.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The bytes of a file of any type that a document can have, except archives and recordings.
+	Content []byte `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	// Default: detected from the content and the name.
+	MediaType string `protobuf:"bytes,3,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	// Text that needs no extraction. Treated as text/plain unless media_type is set.
+	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attachment) Reset() {
+	*x = Attachment{}
+	mi := &file_granary_v1_ask_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attachment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attachment) ProtoMessage() {}
+
+func (x *Attachment) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
+func (*Attachment) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Attachment) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Attachment) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *Attachment) GetMediaType() string {
+	if x != nil {
+		return x.MediaType
+	}
+	return ""
+}
+
+func (x *Attachment) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // One turn of a conversation: a question and its answer.
 type Turn struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Question      string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
-	Answer        string                 `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Question string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	Answer   string                 `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	// The files of this question. If one is unreadable or exceeds a limit, the answer says that it was left out.
+	Attachments   []*Attachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_granary_v1_ask_proto_msgTypes[1]
+	mi := &file_granary_v1_ask_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +504,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[1]
+	mi := &file_granary_v1_ask_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +517,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{1}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Turn) GetQuestion() string {
@@ -445,6 +532,13 @@ func (x *Turn) GetAnswer() string {
 		return x.Answer
 	}
 	return ""
+}
+
+func (x *Turn) GetAttachments() []*Attachment {
+	if x != nil {
+		return x.Attachments
+	}
+	return nil
 }
 
 type AskResponse struct {
@@ -474,7 +568,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_granary_v1_ask_proto_msgTypes[2]
+	mi := &file_granary_v1_ask_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +580,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[2]
+	mi := &file_granary_v1_ask_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +593,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AskResponse) GetItem() isAskResponse_Item {
@@ -586,7 +680,7 @@ type isAskResponse_Item interface {
 
 type AskResponse_Found struct {
 	// The passages given to the LLM as context, the most important first. A hit without a document is
-	// a list or count of documents, and has only a display name and a text.
+	// from an attachment, or else a list or count of documents with only a display name and a text.
 	Found *SearchResponse `protobuf:"bytes,1,opt,name=found,proto3,oneof"`
 }
 
@@ -631,7 +725,7 @@ type AnswerStatement struct {
 
 func (x *AnswerStatement) Reset() {
 	*x = AnswerStatement{}
-	mi := &file_granary_v1_ask_proto_msgTypes[3]
+	mi := &file_granary_v1_ask_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +737,7 @@ func (x *AnswerStatement) String() string {
 func (*AnswerStatement) ProtoMessage() {}
 
 func (x *AnswerStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[3]
+	mi := &file_granary_v1_ask_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +750,7 @@ func (x *AnswerStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerStatement.ProtoReflect.Descriptor instead.
 func (*AnswerStatement) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AnswerStatement) GetText() string {
@@ -699,7 +793,7 @@ type Citation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Position of the hit in found.hits, starting at 1.
 	Hit int32 `protobuf:"varint,1,opt,name=hit,proto3" json:"hit,omitempty"`
-	// Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
+	// Format: knowledgeBases/{kb}/documents/{doc}. Empty for an attachment, and for a list or count of documents.
 	Document string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	Version  int64  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// Start and end of the passage, as byte offsets into the document's extracted text.
@@ -716,14 +810,16 @@ type Citation struct {
 	// wording, or else all of it.
 	Time *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
 	// The cited document is a verified answer.
-	Verified      bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
+	Verified bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
+	// Set if the passage is from an attachment, as in Hit.
+	Attachment    string `protobuf:"bytes,71,opt,name=attachment,proto3" json:"attachment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Citation) Reset() {
 	*x = Citation{}
-	mi := &file_granary_v1_ask_proto_msgTypes[4]
+	mi := &file_granary_v1_ask_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +831,7 @@ func (x *Citation) String() string {
 func (*Citation) ProtoMessage() {}
 
 func (x *Citation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[4]
+	mi := &file_granary_v1_ask_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +844,7 @@ func (x *Citation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Citation.ProtoReflect.Descriptor instead.
 func (*Citation) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Citation) GetHit() int32 {
@@ -821,6 +917,13 @@ func (x *Citation) GetVerified() bool {
 	return false
 }
 
+func (x *Citation) GetAttachment() string {
+	if x != nil {
+		return x.Attachment
+	}
+	return ""
+}
+
 type AnswerEnd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome AnswerOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
@@ -860,7 +963,7 @@ type AnswerEnd struct {
 
 func (x *AnswerEnd) Reset() {
 	*x = AnswerEnd{}
-	mi := &file_granary_v1_ask_proto_msgTypes[5]
+	mi := &file_granary_v1_ask_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +975,7 @@ func (x *AnswerEnd) String() string {
 func (*AnswerEnd) ProtoMessage() {}
 
 func (x *AnswerEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[5]
+	mi := &file_granary_v1_ask_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +988,7 @@ func (x *AnswerEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerEnd.ProtoReflect.Descriptor instead.
 func (*AnswerEnd) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AnswerEnd) GetOutcome() AnswerOutcome {
@@ -1004,7 +1107,7 @@ type ResearchStep struct {
 
 func (x *ResearchStep) Reset() {
 	*x = ResearchStep{}
-	mi := &file_granary_v1_ask_proto_msgTypes[6]
+	mi := &file_granary_v1_ask_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1119,7 @@ func (x *ResearchStep) String() string {
 func (*ResearchStep) ProtoMessage() {}
 
 func (x *ResearchStep) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[6]
+	mi := &file_granary_v1_ask_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1132,7 @@ func (x *ResearchStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResearchStep.ProtoReflect.Descriptor instead.
 func (*ResearchStep) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ResearchStep) GetTool() string {
@@ -1072,7 +1175,7 @@ type GetAnswerRequest struct {
 
 func (x *GetAnswerRequest) Reset() {
 	*x = GetAnswerRequest{}
-	mi := &file_granary_v1_ask_proto_msgTypes[7]
+	mi := &file_granary_v1_ask_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1187,7 @@ func (x *GetAnswerRequest) String() string {
 func (*GetAnswerRequest) ProtoMessage() {}
 
 func (x *GetAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[7]
+	mi := &file_granary_v1_ask_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1200,7 @@ func (x *GetAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAnswerRequest.ProtoReflect.Descriptor instead.
 func (*GetAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetAnswerRequest) GetAnswerId() string {
@@ -1130,7 +1233,7 @@ type GetAnswerResponse struct {
 
 func (x *GetAnswerResponse) Reset() {
 	*x = GetAnswerResponse{}
-	mi := &file_granary_v1_ask_proto_msgTypes[8]
+	mi := &file_granary_v1_ask_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1245,7 @@ func (x *GetAnswerResponse) String() string {
 func (*GetAnswerResponse) ProtoMessage() {}
 
 func (x *GetAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[8]
+	mi := &file_granary_v1_ask_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1258,7 @@ func (x *GetAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAnswerResponse.ProtoReflect.Descriptor instead.
 func (*GetAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetAnswerResponse) GetFound() *SearchResponse {
@@ -1212,7 +1315,7 @@ type DeleteAnswerRequest struct {
 
 func (x *DeleteAnswerRequest) Reset() {
 	*x = DeleteAnswerRequest{}
-	mi := &file_granary_v1_ask_proto_msgTypes[9]
+	mi := &file_granary_v1_ask_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1327,7 @@ func (x *DeleteAnswerRequest) String() string {
 func (*DeleteAnswerRequest) ProtoMessage() {}
 
 func (x *DeleteAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[9]
+	mi := &file_granary_v1_ask_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1340,7 @@ func (x *DeleteAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAnswerRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteAnswerRequest) GetAnswerId() string {
@@ -1262,7 +1365,7 @@ type DeleteAnswerResponse struct {
 
 func (x *DeleteAnswerResponse) Reset() {
 	*x = DeleteAnswerResponse{}
-	mi := &file_granary_v1_ask_proto_msgTypes[10]
+	mi := &file_granary_v1_ask_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1377,7 @@ func (x *DeleteAnswerResponse) String() string {
 func (*DeleteAnswerResponse) ProtoMessage() {}
 
 func (x *DeleteAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_ask_proto_msgTypes[10]
+	mi := &file_granary_v1_ask_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1390,7 @@ func (x *DeleteAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAnswerResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_ask_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{11}
 }
 
 var File_granary_v1_ask_proto protoreflect.FileDescriptor
@@ -1295,7 +1398,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xbf\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xfe\n" +
 	"\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
@@ -1333,11 +1436,21 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"clientData\x12$\n" +
 	"\ttime_zone\x18P \x01(\tB\a\xbaH\x04r\x02\x18@R\btimeZone\x12D\n" +
 	"\rannounced_log\x18\x0e \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\fannouncedLog\x12*\n" +
-	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerTokenB\v\n" +
-	"\t_research\"P\n" +
+	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerToken\x12=\n" +
+	"\vattachments\x18\x10 \x03(\v2\x16.granary.v1.AttachmentB\x03\x80\x01\x01R\vattachmentsB\v\n" +
+	"\t_research\"\x83\x01\n" +
+	"\n" +
+	"Attachment\x12\x1e\n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\xff\x01R\x04name\x12\x18\n" +
+	"\acontent\x18\x02 \x01(\fR\acontent\x12'\n" +
+	"\n" +
+	"media_type\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\tmediaType\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\"\x97\x01\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x80\x03\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\x12E\n" +
+	"\vattachments\x18\x03 \x03(\v2\x16.granary.v1.AttachmentB\v\xbaH\x05\x92\x01\x02\x10d\x80\x01\x01R\vattachments\"\x80\x03\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
@@ -1356,7 +1469,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"unanswered\x18\x04 \x01(\bR\n" +
 	"unanswered\x120\n" +
-	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\x97\x02\n" +
+	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\xb7\x02\n" +
 	"\bCitation\x12\x10\n" +
 	"\x03hit\x18\x01 \x01(\x05R\x03hit\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\tR\bdocument\x12\x18\n" +
@@ -1367,7 +1480,10 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
 	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\x12\x1a\n" +
-	"\bverified\x18F \x01(\bR\bverified\"\xe0\x03\n" +
+	"\bverified\x18F \x01(\bR\bverified\x12\x1e\n" +
+	"\n" +
+	"attachment\x18G \x01(\tR\n" +
+	"attachment\"\xe0\x03\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
@@ -1434,60 +1550,63 @@ func file_granary_v1_ask_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_ask_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_ask_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_granary_v1_ask_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_granary_v1_ask_proto_goTypes = []any{
 	(AnswerOutcome)(0),            // 0: granary.v1.AnswerOutcome
 	(*AskRequest)(nil),            // 1: granary.v1.AskRequest
-	(*Turn)(nil),                  // 2: granary.v1.Turn
-	(*AskResponse)(nil),           // 3: granary.v1.AskResponse
-	(*AnswerStatement)(nil),       // 4: granary.v1.AnswerStatement
-	(*Citation)(nil),              // 5: granary.v1.Citation
-	(*AnswerEnd)(nil),             // 6: granary.v1.AnswerEnd
-	(*ResearchStep)(nil),          // 7: granary.v1.ResearchStep
-	(*GetAnswerRequest)(nil),      // 8: granary.v1.GetAnswerRequest
-	(*GetAnswerResponse)(nil),     // 9: granary.v1.GetAnswerResponse
-	(*DeleteAnswerRequest)(nil),   // 10: granary.v1.DeleteAnswerRequest
-	(*DeleteAnswerResponse)(nil),  // 11: granary.v1.DeleteAnswerResponse
-	(*RetrievalConfig)(nil),       // 12: granary.v1.RetrievalConfig
-	(*EndUser)(nil),               // 13: granary.v1.EndUser
-	(*SearchTarget)(nil),          // 14: granary.v1.SearchTarget
-	(AnswerLog)(0),                // 15: granary.v1.AnswerLog
-	(*SearchResponse)(nil),        // 16: granary.v1.SearchResponse
-	(*Figure)(nil),                // 17: granary.v1.Figure
-	(*TimeRange)(nil),             // 18: granary.v1.TimeRange
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*Attachment)(nil),            // 2: granary.v1.Attachment
+	(*Turn)(nil),                  // 3: granary.v1.Turn
+	(*AskResponse)(nil),           // 4: granary.v1.AskResponse
+	(*AnswerStatement)(nil),       // 5: granary.v1.AnswerStatement
+	(*Citation)(nil),              // 6: granary.v1.Citation
+	(*AnswerEnd)(nil),             // 7: granary.v1.AnswerEnd
+	(*ResearchStep)(nil),          // 8: granary.v1.ResearchStep
+	(*GetAnswerRequest)(nil),      // 9: granary.v1.GetAnswerRequest
+	(*GetAnswerResponse)(nil),     // 10: granary.v1.GetAnswerResponse
+	(*DeleteAnswerRequest)(nil),   // 11: granary.v1.DeleteAnswerRequest
+	(*DeleteAnswerResponse)(nil),  // 12: granary.v1.DeleteAnswerResponse
+	(*RetrievalConfig)(nil),       // 13: granary.v1.RetrievalConfig
+	(*EndUser)(nil),               // 14: granary.v1.EndUser
+	(*SearchTarget)(nil),          // 15: granary.v1.SearchTarget
+	(AnswerLog)(0),                // 16: granary.v1.AnswerLog
+	(*SearchResponse)(nil),        // 17: granary.v1.SearchResponse
+	(*Figure)(nil),                // 18: granary.v1.Figure
+	(*TimeRange)(nil),             // 19: granary.v1.TimeRange
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
-	12, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	2,  // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
-	13, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
-	14, // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
-	15, // 4: granary.v1.AskRequest.announced_log:type_name -> granary.v1.AnswerLog
-	16, // 5: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
-	4,  // 6: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
-	6,  // 7: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	7,  // 8: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
-	5,  // 9: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	17, // 10: granary.v1.Citation.figure:type_name -> granary.v1.Figure
-	18, // 11: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
-	0,  // 12: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	13, // 13: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	16, // 14: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
-	4,  // 15: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
-	6,  // 16: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
-	19, // 17: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
-	13, // 18: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	1,  // 19: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	8,  // 20: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
-	10, // 21: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
-	3,  // 22: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	9,  // 23: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
-	11, // 24: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
-	22, // [22:25] is the sub-list for method output_type
-	19, // [19:22] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	13, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	3,  // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
+	14, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
+	15, // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
+	16, // 4: granary.v1.AskRequest.announced_log:type_name -> granary.v1.AnswerLog
+	2,  // 5: granary.v1.AskRequest.attachments:type_name -> granary.v1.Attachment
+	2,  // 6: granary.v1.Turn.attachments:type_name -> granary.v1.Attachment
+	17, // 7: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	5,  // 8: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
+	7,  // 9: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
+	8,  // 10: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
+	6,  // 11: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	18, // 12: granary.v1.Citation.figure:type_name -> granary.v1.Figure
+	19, // 13: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
+	0,  // 14: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	14, // 15: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	17, // 16: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
+	5,  // 17: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	7,  // 18: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
+	20, // 19: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
+	14, // 20: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	1,  // 21: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	9,  // 22: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
+	11, // 23: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
+	4,  // 24: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	10, // 25: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
+	12, // 26: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }
@@ -1501,7 +1620,7 @@ func file_granary_v1_ask_proto_init() {
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_init()
 	file_granary_v1_ask_proto_msgTypes[0].OneofWrappers = []any{}
-	file_granary_v1_ask_proto_msgTypes[2].OneofWrappers = []any{
+	file_granary_v1_ask_proto_msgTypes[3].OneofWrappers = []any{
 		(*AskResponse_Found)(nil),
 		(*AskResponse_Statement)(nil),
 		(*AskResponse_End)(nil),
@@ -1513,7 +1632,7 @@ func file_granary_v1_ask_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_ask_proto_rawDesc), len(file_granary_v1_ask_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -108,9 +108,11 @@ type ConversationTurn struct {
 	Answer *GetAnswerResponse `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
 	TurnId string             `protobuf:"bytes,1170,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
 	// Its background answer is waiting in the queue, or being written.
-	InProgress    bool `protobuf:"varint,1171,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InProgress bool `protobuf:"varint,1171,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
+	// The names of the files that were attached to the question. Cited passages of attachments have their text.
+	AttachmentNames []string `protobuf:"bytes,4,rep,name=attachment_names,json=attachmentNames,proto3" json:"attachment_names,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ConversationTurn) Reset() {
@@ -176,6 +178,13 @@ func (x *ConversationTurn) GetInProgress() bool {
 		return x.InProgress
 	}
 	return false
+}
+
+func (x *ConversationTurn) GetAttachmentNames() []string {
+	if x != nil {
+		return x.AttachmentNames
+	}
+	return nil
 }
 
 // How a tenant keeps conversations.
@@ -919,7 +928,7 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12;\n" +
 	"\vupdate_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"updateTime\x12\x18\n" +
-	"\asnippet\x18\x04 \x01(\tR\asnippet\"\xde\x01\n" +
+	"\asnippet\x18\x04 \x01(\tR\asnippet\"\x89\x02\n" +
 	"\x10ConversationTurn\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\tR\bquestion\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -927,7 +936,8 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x06answer\x18\x03 \x01(\v2\x1d.granary.v1.GetAnswerResponseR\x06answer\x12\x18\n" +
 	"\aturn_id\x18\x92\t \x01(\tR\x06turnId\x12 \n" +
 	"\vin_progress\x18\x93\t \x01(\bR\n" +
-	"inProgress\"d\n" +
+	"inProgress\x12)\n" +
+	"\x10attachment_names\x18\x04 \x03(\tR\x0fattachmentNames\"d\n" +
 	"\x14ConversationSettings\x129\n" +
 	"\x0eretention_days\x18\x01 \x01(\x05B\r\xbaH\n" +
 	"\xc8\x01\x01\x1a\x05\x18\xc2\x1c(\x00H\x00R\rretentionDays\x88\x01\x01B\x11\n" +

@@ -751,8 +751,8 @@ func (x *StoredConversation) GetTitle() string {
 type ExportEndUserResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Feedback []*EndUserFeedback     `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
-	// The user's questions. Answers are omitted, because they quote documents that may since have
-	// been erased.
+	// The user's questions, with the text of their attachments. Answers are omitted, because they quote
+	// documents that may since have been erased.
 	Conversations []*StoredConversation `protobuf:"bytes,2,rep,name=conversations,proto3" json:"conversations,omitempty"`
 	// The groups of the directory that contain the user, directly or through other groups.
 	Groups []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`

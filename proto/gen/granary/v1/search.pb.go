@@ -1485,7 +1485,10 @@ type Hit struct {
 	// Set for recordings and subtitles: when the text is spoken.
 	Time *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
 	// The document is a verified answer, and neither it nor its sources have changed since.
-	Verified      bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
+	Verified bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
+	// In an answer: an opaque id of the attached file that the passage is from. display_name has the file's
+	// name, and document is empty.
+	Attachment    string `protobuf:"bytes,71,opt,name=attachment,proto3" json:"attachment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1749,6 +1752,13 @@ func (x *Hit) GetVerified() bool {
 		return x.Verified
 	}
 	return false
+}
+
+func (x *Hit) GetAttachment() string {
+	if x != nil {
+		return x.Attachment
+	}
+	return ""
 }
 
 // A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text.
@@ -2298,7 +2308,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xc0\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xe0\n" +
 	"\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
@@ -2342,7 +2352,10 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
 	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\x12\x1a\n" +
-	"\bverified\x18F \x01(\bR\bverified\x1a;\n" +
+	"\bverified\x18F \x01(\bR\bverified\x12\x1e\n" +
+	"\n" +
+	"attachment\x18G \x01(\tR\n" +
+	"attachment\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +

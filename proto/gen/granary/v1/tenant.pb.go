@@ -457,10 +457,12 @@ func (x *Quota) GetKnowledgeBase() string {
 
 // A tenant's usage of its quotas and rate limits.
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Quotas        []*Quota               `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Quotas []*Quota               `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	// In GetUsage: the stored text of attachments. It must fit into the storage that documents leave free.
+	AttachmentBytes int64 `protobuf:"varint,2,opt,name=attachment_bytes,json=attachmentBytes,proto3" json:"attachment_bytes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
@@ -498,6 +500,13 @@ func (x *Usage) GetQuotas() []*Quota {
 		return x.Quotas
 	}
 	return nil
+}
+
+func (x *Usage) GetAttachmentBytes() int64 {
+	if x != nil {
+		return x.AttachmentBytes
+	}
+	return 0
 }
 
 type GetUsageRequest struct {
@@ -986,9 +995,10 @@ const file_granary_v1_tenant_proto_rawDesc = "" +
 	"\n" +
 	"reset_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\tresetTime\x12%\n" +
 	"\x0eknowledge_base\x18\n" +
-	" \x01(\tR\rknowledgeBase\"2\n" +
+	" \x01(\tR\rknowledgeBase\"]\n" +
 	"\x05Usage\x12)\n" +
-	"\x06quotas\x18\x01 \x03(\v2\x11.granary.v1.QuotaR\x06quotas\"\x11\n" +
+	"\x06quotas\x18\x01 \x03(\v2\x11.granary.v1.QuotaR\x06quotas\x12)\n" +
+	"\x10attachment_bytes\x18\x02 \x01(\x03R\x0fattachmentBytes\"\x11\n" +
 	"\x0fGetUsageRequest\";\n" +
 	"\x10GetUsageResponse\x12'\n" +
 	"\x05usage\x18\x01 \x01(\v2\x11.granary.v1.UsageR\x05usage\"\x15\n" +

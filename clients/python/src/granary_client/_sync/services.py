@@ -500,7 +500,8 @@ class AskService:
         (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
         (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
+        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id. With attachments: INVALID_ARGUMENT
+        (ATTACHMENT_TOO_LARGE, ATTACHMENT_UNREADABLE), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
         """
         return self._connection.receive("granary.v1.AskService/Ask", request, v1.AskResponse, silence)
 
@@ -511,7 +512,7 @@ class AskService:
         return self._connection.call("granary.v1.AskService/GetAnswer", request, v1.GetAnswerResponse, timeout)
 
     def delete_answer(self, request: v1.DeleteAnswerRequest, *, timeout: float | None = None) -> v1.DeleteAnswerResponse:
-        """Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+        """Deletes an answer that the caller stored, with its attachments. Its stored follow-ups keep the question.
         Errors: NOT_FOUND (ANSWER_NOT_FOUND).
         """
         return self._connection.call("granary.v1.AskService/DeleteAnswer", request, v1.DeleteAnswerResponse, timeout)

@@ -100,6 +100,24 @@ class AskRequest(Message):
     announced_log: AnswerLog = AnswerLog.UNSPECIFIED
     # Requests AskResponse.answer_token.
     with_answer_token: bool = False
+    # Up to 10 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+    # With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
+    # of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
+    # while the files are parsed, also before the turn_id of a background answer.
+    attachments: list[Attachment] = []
+
+
+class Attachment(Message):
+    """A file that is attached to a question. It has either content or text."""
+
+    # The file name, which citations show.
+    name: str = ""
+    # The bytes of a file of any type that a document can have, except archives and recordings.
+    content: bytes = b""
+    # Default: detected from the content and the name.
+    media_type: str = ""
+    # Text that needs no extraction. Treated as text/plain unless media_type is set.
+    text: str = ""
 
 
 class Turn(Message):
@@ -107,13 +125,15 @@ class Turn(Message):
 
     question: str = ""
     answer: str = ""
+    # The files of this question. If one is unreadable or exceeds a limit, the answer says that it was left out.
+    attachments: list[Attachment] = []
 
 
 class AskResponse(Message):
     """The response of the method with this name."""
 
     # The passages given to the LLM as context, the most important first. A hit without a document is
-    # a list or count of documents, and has only a display name and a text.
+    # from an attachment, or else a list or count of documents with only a display name and a text.
     found: SearchResponse | None = None
     statement: AnswerStatement | None = None
     end: AnswerEnd | None = None
@@ -154,7 +174,7 @@ class Citation(Message):
 
     # Position of the hit in found.hits, starting at 1.
     hit: int = 0
-    # Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
+    # Format: knowledgeBases/{kb}/documents/{doc}. Empty for an attachment, and for a list or count of documents.
     document: str = ""
     version: int = 0
     # Start and end of the passage, as byte offsets into the document's extracted text.
@@ -172,6 +192,8 @@ class Citation(Message):
     time: TimeRange | None = None
     # The cited document is a verified answer.
     verified: bool = False
+    # Set if the passage is from an attachment, as in Hit.
+    attachment: str = ""
 
 
 class AnswerEnd(Message):

@@ -33,6 +33,8 @@ class ConversationTurn(Message):
     turn_id: str = ""
     # Its background answer is waiting in the queue, or being written.
     in_progress: bool = False
+    # The names of the files that were attached to the question. Cited passages of attachments have their text.
+    attachment_names: list[str] = []
 
 
 class ConversationSettings(Message):

@@ -134,8 +134,8 @@ class ExportEndUserResponse(Message):
     """The response of the method with this name."""
 
     feedback: list[EndUserFeedback] = []
-    # The user's questions. Answers are omitted, because they quote documents that may since have
-    # been erased.
+    # The user's questions, with the text of their attachments. Answers are omitted, because they quote
+    # documents that may since have been erased.
     conversations: list[StoredConversation] = []
     # The groups of the directory that contain the user, directly or through other groups.
     groups: list[str] = []

@@ -363,6 +363,9 @@ class Hit(Cited, Message):
     time: TimeRange | None = None
     # The document is a verified answer, and neither it nor its sources have changed since.
     verified: bool = False
+    # In an answer: an opaque id of the attached file that the passage is from. display_name has the file's
+    # name, and document is empty.
+    attachment: str = ""
 
 
 class Section(Message):

@@ -92,6 +92,8 @@ class Usage(Message):
     """A tenant's usage of its quotas and rate limits."""
 
     quotas: list[Quota] = []
+    # In GetUsage: the stored text of attachments. It must fit into the storage that documents leave free.
+    attachment_bytes: int = 0
 
 
 class GetUsageRequest(Message):

@@ -69,12 +69,13 @@ type AskServiceClient interface {
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
 	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
+	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id. With attachments: INVALID_ARGUMENT
+	// (ATTACHMENT_TOO_LARGE, ATTACHMENT_UNREADABLE), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 	Ask(context.Context, *v1.AskRequest) (AskServiceAskClientStream, error)
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.
 	GetAnswer(context.Context, *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error)
-	// Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+	// Deletes an answer that the caller stored, with its attachments. Its stored follow-ups keep the question.
 	// Errors: NOT_FOUND (ANSWER_NOT_FOUND).
 	DeleteAnswer(context.Context, *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error)
 }
@@ -116,12 +117,13 @@ type AskServiceHandler interface {
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
 	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
+	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id. With attachments: INVALID_ARGUMENT
+	// (ATTACHMENT_TOO_LARGE, ATTACHMENT_UNREADABLE), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 	Ask(context.Context, *v1.AskRequest, AskServiceAskServerStream) error
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.
 	GetAnswer(context.Context, *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error)
-	// Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+	// Deletes an answer that the caller stored, with its attachments. Its stored follow-ups keep the question.
 	// Errors: NOT_FOUND (ANSWER_NOT_FOUND).
 	DeleteAnswer(context.Context, *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error)
 }

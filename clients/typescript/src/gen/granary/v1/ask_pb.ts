@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/ask.proto.
  */
 export const file_granary_v1_ask: GenFile = /*@__PURE__*/
-  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSLlBQoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIPCgZ2ZWN0b3IY1AIgAygCEi4KCXJldHJpZXZhbBgDIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg4KBmZpbHRlchgEIAEoCRIUCgxtaW5fcmV2aXNpb24YBSABKAMSIQoHaGlzdG9yeRgGIAMoCzIQLmdyYW5hcnkudjEuVHVybhINCgVzdHlsZRgHIAEoCRIVCgxpbnN0cnVjdGlvbnMYyQEgASgJEg0KBHdhaXQYyAEgASgIEhIKCm1heF90b2tlbnMYCCABKAUSFgoOYWxsb3dfZG91YnRmdWwYCSABKAgSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSJAoHYXNfdXNlchgyIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlchIOCgVzdG9yZRiCASABKAgSGwoScHJldmlvdXNfYW5zd2VyX2lkGIMBIAEoCRIXCg9jb252ZXJzYXRpb25faWQYbyABKAkSEwoKYmFja2dyb3VuZBiSCSABKAgSFwoPcmVwbGFjZV90dXJuX2lkGAsgASgJEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0EhYKCHJlc2VhcmNoGMACIAEoCEgAiAEBEg4KBXN0ZXBzGMECIAEoCBIQCghwcm9ncmVzcxgMIAEoCBIUCgxyZXBlYXRfZm91bmQYDSABKAgSDgoFdHJpYWwYwgIgASgIEhQKC2NsaWVudF9kYXRhGMMCIAEoCRIRCgl0aW1lX3pvbmUYUCABKAkSLAoNYW5ub3VuY2VkX2xvZxgOIAEoDjIVLmdyYW5hcnkudjEuQW5zd2VyTG9nEhkKEXdpdGhfYW5zd2VyX3Rva2VuGA8gASgIQgsKCV9yZXNlYXJjaCIoCgRUdXJuEhAKCHF1ZXN0aW9uGAEgASgJEg4KBmFuc3dlchgCIAEoCSKsAgoLQXNrUmVzcG9uc2USKwoFZm91bmQYASABKAsyGi5ncmFuYXJ5LnYxLlNlYXJjaFJlc3BvbnNlSAASMAoJc3RhdGVtZW50GAIgASgLMhsuZ3JhbmFyeS52MS5BbnN3ZXJTdGF0ZW1lbnRIABIkCgNlbmQYAyABKAsyFS5ncmFuYXJ5LnYxLkFuc3dlckVuZEgAEikKBHN0ZXAYwAIgASgLMhguZ3JhbmFyeS52MS5SZXNlYXJjaFN0ZXBIABIQCgdxdWVyaWVzGIIBIAMoCRIXCg5xdWV1ZV9wb3NpdGlvbhjIASABKAUSEgoJYW5zd2VyX2lkGIMBIAEoCRIQCgd0dXJuX2lkGJIJIAEoCRIUCgxhbnN3ZXJfdG9rZW4YBCABKAlCBgoEaXRlbSKLAQoPQW5zd2VyU3RhdGVtZW50EgwKBHRleHQYASABKAkSJwoJY2l0YXRpb25zGAIgAygLMhQuZ3JhbmFyeS52MS5DaXRhdGlvbhIPCgd1bmNpdGVkGAMgASgIEhIKCnVuYW5zd2VyZWQYBCABKAgSHAoTdW5zdXBwb3J0ZWRfZmlndXJlcxjAAiADKAkizwEKCENpdGF0aW9uEgsKA2hpdBgBIAEoBRIQCghkb2N1bWVudBgCIAEoCRIPCgd2ZXJzaW9uGAMgASgDEg0KBXN0YXJ0GAQgASgDEgsKA2VuZBgFIAEoAxIMCgRwYWdlGAYgASgFEgwKBHJvd3MYUCADKAUSIwoGZmlndXJlGPQDIAEoCzISLmdyYW5hcnkudjEuRmlndXJlEiQKBHRpbWUY9QMgASgLMhUuZ3JhbmFyeS52MS5UaW1lUmFuZ2USEAoIdmVyaWZpZWQYRiABKAgiwQIKCUFuc3dlckVuZBIqCgdvdXRjb21lGAEgASgOMhkuZ3JhbmFyeS52MS5BbnN3ZXJPdXRjb21lEg8KB21lc3NhZ2UYAiABKAkSEQoJY3V0X3Nob3J0GAMgASgIEg8KB3JlZnVzYWwYByABKAkSDQoFbW9kZWwYBCABKAkSFAoMaW5wdXRfdG9rZW5zGAUgASgDEhUKDW91dHB1dF90b2tlbnMYBiABKAMSEAoHcGFydGlhbBjAAiABKAgSEAoIZG91YnRmdWwYCCABKAgSEQoIcmVzZWFyY2gYwQIgASgIEhMKCnN0ZXBfY291bnQYwgIgASgFEhkKEHRva2Vuc19lc3RpbWF0ZWQYwwIgASgIEhMKCmltYWdlX2hpdHMYpgQgAygFEhsKE3N0YW5kYWxvbmVfcXVlc3Rpb24YCSABKAkiVwoMUmVzZWFyY2hTdGVwEgwKBHRvb2wYASABKAkSEwoLZGVzY3JpcHRpb24YAiABKAkSFQoNcGFzc2FnZV9jb3VudBgDIAEoBRINCgVlcnJvchgEIAEoCSJLChBHZXRBbnN3ZXJSZXF1ZXN0EhEKCWFuc3dlcl9pZBgBIAEoCRIkCgdhc191c2VyGAIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIuoBChFHZXRBbnN3ZXJSZXNwb25zZRIpCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2USDwoHcXVlcmllcxgCIAMoCRIvCgpzdGF0ZW1lbnRzGAMgAygLMhsuZ3JhbmFyeS52MS5BbnN3ZXJTdGF0ZW1lbnQSIgoDZW5kGAQgASgLMhUuZ3JhbmFyeS52MS5BbnN3ZXJFbmQSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2NsaWVudF9kYXRhGAYgASgJIk4KE0RlbGV0ZUFuc3dlclJlcXVlc3QSEQoJYW5zd2VyX2lkGAEgASgJEiQKB2FzX3VzZXIYAiABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXIiFgoURGVsZXRlQW5zd2VyUmVzcG9uc2UqpAEKDUFuc3dlck91dGNvbWUSHgoaQU5TV0VSX09VVENPTUVfVU5TUEVDSUZJRUQQABIbChdBTlNXRVJfT1VUQ09NRV9BTlNXRVJFRBABEhwKGEFOU1dFUl9PVVRDT01FX05PVF9GT1VORBACEhoKFkFOU1dFUl9PVVRDT01FX1VOQ0lURUQQAxIcChdBTlNXRVJfT1VUQ09NRV9DT1VSVEVTWRDIATLtAQoKQXNrU2VydmljZRI4CgNBc2sSFi5ncmFuYXJ5LnYxLkFza1JlcXVlc3QaFy5ncmFuYXJ5LnYxLkFza1Jlc3BvbnNlMAESTQoJR2V0QW5zd2VyEhwuZ3JhbmFyeS52MS5HZXRBbnN3ZXJSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRBbnN3ZXJSZXNwb25zZSIDkAIBElYKDERlbGV0ZUFuc3dlchIfLmdyYW5hcnkudjEuRGVsZXRlQW5zd2VyUmVxdWVzdBogLmdyYW5hcnkudjEuRGVsZXRlQW5zd2VyUmVzcG9uc2UiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_media, file_granary_v1_search]);
+  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSKXBgoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIPCgZ2ZWN0b3IY1AIgAygCEi4KCXJldHJpZXZhbBgDIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg4KBmZpbHRlchgEIAEoCRIUCgxtaW5fcmV2aXNpb24YBSABKAMSIQoHaGlzdG9yeRgGIAMoCzIQLmdyYW5hcnkudjEuVHVybhINCgVzdHlsZRgHIAEoCRIVCgxpbnN0cnVjdGlvbnMYyQEgASgJEg0KBHdhaXQYyAEgASgIEhIKCm1heF90b2tlbnMYCCABKAUSFgoOYWxsb3dfZG91YnRmdWwYCSABKAgSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSJAoHYXNfdXNlchgyIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlchIOCgVzdG9yZRiCASABKAgSGwoScHJldmlvdXNfYW5zd2VyX2lkGIMBIAEoCRIXCg9jb252ZXJzYXRpb25faWQYbyABKAkSEwoKYmFja2dyb3VuZBiSCSABKAgSFwoPcmVwbGFjZV90dXJuX2lkGAsgASgJEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0EhYKCHJlc2VhcmNoGMACIAEoCEgAiAEBEg4KBXN0ZXBzGMECIAEoCBIQCghwcm9ncmVzcxgMIAEoCBIUCgxyZXBlYXRfZm91bmQYDSABKAgSDgoFdHJpYWwYwgIgASgIEhQKC2NsaWVudF9kYXRhGMMCIAEoCRIRCgl0aW1lX3pvbmUYUCABKAkSLAoNYW5ub3VuY2VkX2xvZxgOIAEoDjIVLmdyYW5hcnkudjEuQW5zd2VyTG9nEhkKEXdpdGhfYW5zd2VyX3Rva2VuGA8gASgIEjAKC2F0dGFjaG1lbnRzGBAgAygLMhYuZ3JhbmFyeS52MS5BdHRhY2htZW50QgOAAQFCCwoJX3Jlc2VhcmNoIk0KCkF0dGFjaG1lbnQSDAoEbmFtZRgBIAEoCRIPCgdjb250ZW50GAIgASgMEhIKCm1lZGlhX3R5cGUYAyABKAkSDAoEdGV4dBgEIAEoCSJaCgRUdXJuEhAKCHF1ZXN0aW9uGAEgASgJEg4KBmFuc3dlchgCIAEoCRIwCgthdHRhY2htZW50cxgDIAMoCzIWLmdyYW5hcnkudjEuQXR0YWNobWVudEIDgAEBIqwCCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSAASKQoEc3RlcBjAAiABKAsyGC5ncmFuYXJ5LnYxLlJlc2VhcmNoU3RlcEgAEhAKB3F1ZXJpZXMYggEgAygJEhcKDnF1ZXVlX3Bvc2l0aW9uGMgBIAEoBRISCglhbnN3ZXJfaWQYgwEgASgJEhAKB3R1cm5faWQYkgkgASgJEhQKDGFuc3dlcl90b2tlbhgEIAEoCUIGCgRpdGVtIosBCg9BbnN3ZXJTdGF0ZW1lbnQSDAoEdGV4dBgBIAEoCRInCgljaXRhdGlvbnMYAiADKAsyFC5ncmFuYXJ5LnYxLkNpdGF0aW9uEg8KB3VuY2l0ZWQYAyABKAgSEgoKdW5hbnN3ZXJlZBgEIAEoCBIcChN1bnN1cHBvcnRlZF9maWd1cmVzGMACIAMoCSLjAQoIQ2l0YXRpb24SCwoDaGl0GAEgASgFEhAKCGRvY3VtZW50GAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFc3RhcnQYBCABKAMSCwoDZW5kGAUgASgDEgwKBHBhZ2UYBiABKAUSDAoEcm93cxhQIAMoBRIjCgZmaWd1cmUY9AMgASgLMhIuZ3JhbmFyeS52MS5GaWd1cmUSJAoEdGltZRj1AyABKAsyFS5ncmFuYXJ5LnYxLlRpbWVSYW5nZRIQCgh2ZXJpZmllZBhGIAEoCBISCgphdHRhY2htZW50GEcgASgJIsECCglBbnN3ZXJFbmQSKgoHb3V0Y29tZRgBIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZRIPCgdtZXNzYWdlGAIgASgJEhEKCWN1dF9zaG9ydBgDIAEoCBIPCgdyZWZ1c2FsGAcgASgJEg0KBW1vZGVsGAQgASgJEhQKDGlucHV0X3Rva2VucxgFIAEoAxIVCg1vdXRwdXRfdG9rZW5zGAYgASgDEhAKB3BhcnRpYWwYwAIgASgIEhAKCGRvdWJ0ZnVsGAggASgIEhEKCHJlc2VhcmNoGMECIAEoCBITCgpzdGVwX2NvdW50GMICIAEoBRIZChB0b2tlbnNfZXN0aW1hdGVkGMMCIAEoCBITCgppbWFnZV9oaXRzGKYEIAMoBRIbChNzdGFuZGFsb25lX3F1ZXN0aW9uGAkgASgJIlcKDFJlc2VhcmNoU3RlcBIMCgR0b29sGAEgASgJEhMKC2Rlc2NyaXB0aW9uGAIgASgJEhUKDXBhc3NhZ2VfY291bnQYAyABKAUSDQoFZXJyb3IYBCABKAkiSwoQR2V0QW5zd2VyUmVxdWVzdBIRCglhbnN3ZXJfaWQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciLqAQoRR2V0QW5zd2VyUmVzcG9uc2USKQoFZm91bmQYASABKAsyGi5ncmFuYXJ5LnYxLlNlYXJjaFJlc3BvbnNlEg8KB3F1ZXJpZXMYAiADKAkSLwoKc3RhdGVtZW50cxgDIAMoCzIbLmdyYW5hcnkudjEuQW5zd2VyU3RhdGVtZW50EiIKA2VuZBgEIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kEi8KC2NyZWF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtjbGllbnRfZGF0YRgGIAEoCSJOChNEZWxldGVBbnN3ZXJSZXF1ZXN0EhEKCWFuc3dlcl9pZBgBIAEoCRIkCgdhc191c2VyGAIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIhYKFERlbGV0ZUFuc3dlclJlc3BvbnNlKqQBCg1BbnN3ZXJPdXRjb21lEh4KGkFOU1dFUl9PVVRDT01FX1VOU1BFQ0lGSUVEEAASGwoXQU5TV0VSX09VVENPTUVfQU5TV0VSRUQQARIcChhBTlNXRVJfT1VUQ09NRV9OT1RfRk9VTkQQAhIaChZBTlNXRVJfT1VUQ09NRV9VTkNJVEVEEAMSHAoXQU5TV0VSX09VVENPTUVfQ09VUlRFU1kQyAEy7QEKCkFza1NlcnZpY2USOAoDQXNrEhYuZ3JhbmFyeS52MS5Bc2tSZXF1ZXN0GhcuZ3JhbmFyeS52MS5Bc2tSZXNwb25zZTABEk0KCUdldEFuc3dlchIcLmdyYW5hcnkudjEuR2V0QW5zd2VyUmVxdWVzdBodLmdyYW5hcnkudjEuR2V0QW5zd2VyUmVzcG9uc2UiA5ACARJWCgxEZWxldGVBbnN3ZXISHy5ncmFuYXJ5LnYxLkRlbGV0ZUFuc3dlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkRlbGV0ZUFuc3dlclJlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_media, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.AskRequest
@@ -241,6 +241,16 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
    * @generated from field: bool with_answer_token = 15;
    */
   withAnswerToken: boolean;
+
+  /**
+   * Up to 10 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+   * With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
+   * of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
+   * while the files are parsed, also before the turn_id of a background answer.
+   *
+   * @generated from field: repeated granary.v1.Attachment attachments = 16;
+   */
+  attachments: Attachment[];
 };
 
 /**
@@ -249,6 +259,48 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
  */
 export const AskRequestSchema: GenMessage<AskRequest> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 0);
+
+/**
+ * A file that is attached to a question. It has either content or text.
+ *
+ * @generated from message granary.v1.Attachment
+ */
+export type Attachment = Message<"granary.v1.Attachment"> & {
+  /**
+   * The file name, which citations show.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The bytes of a file of any type that a document can have, except archives and recordings.
+   *
+   * @generated from field: bytes content = 2;
+   */
+  content: Uint8Array;
+
+  /**
+   * Default: detected from the content and the name.
+   *
+   * @generated from field: string media_type = 3;
+   */
+  mediaType: string;
+
+  /**
+   * Text that needs no extraction. Treated as text/plain unless media_type is set.
+   *
+   * @generated from field: string text = 4;
+   */
+  text: string;
+};
+
+/**
+ * Describes the message granary.v1.Attachment.
+ * Use `create(AttachmentSchema)` to create a new message.
+ */
+export const AttachmentSchema: GenMessage<Attachment> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 1);
 
 /**
  * One turn of a conversation: a question and its answer.
@@ -265,6 +317,13 @@ export type Turn = Message<"granary.v1.Turn"> & {
    * @generated from field: string answer = 2;
    */
   answer: string;
+
+  /**
+   * The files of this question. If one is unreadable or exceeds a limit, the answer says that it was left out.
+   *
+   * @generated from field: repeated granary.v1.Attachment attachments = 3;
+   */
+  attachments: Attachment[];
 };
 
 /**
@@ -272,7 +331,7 @@ export type Turn = Message<"granary.v1.Turn"> & {
  * Use `create(TurnSchema)` to create a new message.
  */
 export const TurnSchema: GenMessage<Turn> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 1);
+  messageDesc(file_granary_v1_ask, 2);
 
 /**
  * @generated from message granary.v1.AskResponse
@@ -284,7 +343,7 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
   item: {
     /**
      * The passages given to the LLM as context, the most important first. A hit without a document is
-     * a list or count of documents, and has only a display name and a text.
+     * from an attachment, or else a list or count of documents with only a display name and a text.
      *
      * @generated from field: granary.v1.SearchResponse found = 1;
      */
@@ -353,7 +412,7 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
  * Use `create(AskResponseSchema)` to create a new message.
  */
 export const AskResponseSchema: GenMessage<AskResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 2);
+  messageDesc(file_granary_v1_ask, 3);
 
 /**
  * One sentence, table or code block of an answer.
@@ -404,7 +463,7 @@ export type AnswerStatement = Message<"granary.v1.AnswerStatement"> & {
  * Use `create(AnswerStatementSchema)` to create a new message.
  */
 export const AnswerStatementSchema: GenMessage<AnswerStatement> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 3);
+  messageDesc(file_granary_v1_ask, 4);
 
 /**
  * A reference to a passage of a document.
@@ -420,7 +479,7 @@ export type Citation = Message<"granary.v1.Citation"> & {
   hit: number;
 
   /**
-   * Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
+   * Format: knowledgeBases/{kb}/documents/{doc}. Empty for an attachment, and for a list or count of documents.
    *
    * @generated from field: string document = 2;
    */
@@ -479,6 +538,13 @@ export type Citation = Message<"granary.v1.Citation"> & {
    * @generated from field: bool verified = 70;
    */
   verified: boolean;
+
+  /**
+   * Set if the passage is from an attachment, as in Hit.
+   *
+   * @generated from field: string attachment = 71;
+   */
+  attachment: string;
 };
 
 /**
@@ -486,7 +552,7 @@ export type Citation = Message<"granary.v1.Citation"> & {
  * Use `create(CitationSchema)` to create a new message.
  */
 export const CitationSchema: GenMessage<Citation> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 4);
+  messageDesc(file_granary_v1_ask, 5);
 
 /**
  * @generated from message granary.v1.AnswerEnd
@@ -597,7 +663,7 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
  * Use `create(AnswerEndSchema)` to create a new message.
  */
 export const AnswerEndSchema: GenMessage<AnswerEnd> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 5);
+  messageDesc(file_granary_v1_ask, 6);
 
 /**
  * A completed tool call of research mode.
@@ -640,7 +706,7 @@ export type ResearchStep = Message<"granary.v1.ResearchStep"> & {
  * Use `create(ResearchStepSchema)` to create a new message.
  */
 export const ResearchStepSchema: GenMessage<ResearchStep> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 6);
+  messageDesc(file_granary_v1_ask, 7);
 
 /**
  * @generated from message granary.v1.GetAnswerRequest
@@ -666,7 +732,7 @@ export type GetAnswerRequest = Message<"granary.v1.GetAnswerRequest"> & {
  * Use `create(GetAnswerRequestSchema)` to create a new message.
  */
 export const GetAnswerRequestSchema: GenMessage<GetAnswerRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 7);
+  messageDesc(file_granary_v1_ask, 8);
 
 /**
  * @generated from message granary.v1.GetAnswerResponse
@@ -712,7 +778,7 @@ export type GetAnswerResponse = Message<"granary.v1.GetAnswerResponse"> & {
  * Use `create(GetAnswerResponseSchema)` to create a new message.
  */
 export const GetAnswerResponseSchema: GenMessage<GetAnswerResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 8);
+  messageDesc(file_granary_v1_ask, 9);
 
 /**
  * @generated from message granary.v1.DeleteAnswerRequest
@@ -738,7 +804,7 @@ export type DeleteAnswerRequest = Message<"granary.v1.DeleteAnswerRequest"> & {
  * Use `create(DeleteAnswerRequestSchema)` to create a new message.
  */
 export const DeleteAnswerRequestSchema: GenMessage<DeleteAnswerRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 9);
+  messageDesc(file_granary_v1_ask, 10);
 
 /**
  * @generated from message granary.v1.DeleteAnswerResponse
@@ -751,7 +817,7 @@ export type DeleteAnswerResponse = Message<"granary.v1.DeleteAnswerResponse"> & 
  * Use `create(DeleteAnswerResponseSchema)` to create a new message.
  */
 export const DeleteAnswerResponseSchema: GenMessage<DeleteAnswerResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_ask, 10);
+  messageDesc(file_granary_v1_ask, 11);
 
 /**
  * The outcome of a question.
@@ -816,7 +882,8 @@ export const AskService: GenService<{
    * (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
    * (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
    * (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-   * background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
+   * background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id. With attachments: INVALID_ARGUMENT
+   * (ATTACHMENT_TOO_LARGE, ATTACHMENT_UNREADABLE), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
    *
    * @generated from rpc granary.v1.AskService.Ask
    */
@@ -837,7 +904,7 @@ export const AskService: GenService<{
     output: typeof GetAnswerResponseSchema;
   },
   /**
-   * Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+   * Deletes an answer that the caller stored, with its attachments. Its stored follow-ups keep the question.
    * Errors: NOT_FOUND (ANSWER_NOT_FOUND).
    *
    * @generated from rpc granary.v1.AskService.DeleteAnswer

@@ -412,8 +412,8 @@ export type ExportEndUserResponse = Message<"granary.v1.ExportEndUserResponse"> 
   feedback: EndUserFeedback[];
 
   /**
-   * The user's questions. Answers are omitted, because they quote documents that may since have
-   * been erased.
+   * The user's questions, with the text of their attachments. Answers are omitted, because they quote
+   * documents that may since have been erased.
    *
    * @generated from field: repeated granary.v1.StoredConversation conversations = 2;
    */
