@@ -14892,6 +14892,15 @@ components:
         verified:
           description: The document is a verified answer, and neither it nor its sources have changed since.
           type: boolean
+        group:
+          description: |-
+            With retrieval.groupBy: the document's value in that field. Empty if it has none, which makes it
+            a group of its own.
+          type: string
+        groupSize:
+          description: "With retrieval.groupBy, on a results page: how many documents of the group match."
+          type: integer
+          format: int32
     IdentityProvider:
       description: |-
         The settings of an OpenID Connect provider. A claim is named at the top level, such as `roles`, or
@@ -19396,6 +19405,26 @@ components:
             Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
             has no effect on searches. Default: true.
           type: boolean
+        popularityField:
+          description: |-
+            Custom ranking: a numeric field or metadata key, such as "sales". Among hits that match about
+            equally well, those with higher values come first, or lower ones if " asc" follows the name.
+            Default: the empty string, which turns it off.
+          type: string
+          maxLength: 160
+        popularityWeight:
+          description: "The share of a score that depends on popularityField, from 0 to 1. Default: 0.3."
+          type: number
+          format: double
+          minimum: 0
+          maximum: 1
+        groupBy:
+          description: |-
+            A field or metadata key, such as "product_id". Documents of one knowledge base that have the same
+            value are a group, which gets one hit and counts once in totals and facets. Answers are not
+            grouped. Default: the empty string, which turns it off.
+          type: string
+          maxLength: 160
     RetryDeadLetterRequest:
       type: object
       required:
@@ -19956,6 +19985,10 @@ components:
           description: |-
             The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
             title, date, metadata or opening text, and higher for long documents.
+          type: number
+          format: double
+        popularity:
+          description: The factor by which retrieval.popularityField changed the score. Unset if it played no part.
           type: number
           format: double
     SearchCount:
@@ -21664,6 +21697,12 @@ components:
         matching:
           $ref: "#/components/schemas/Matching"
           description: The definition of a match that was applied.
+        ungroupedCount:
+          description: |-
+            With retrieval.groupBy, count is the number of groups, and this the number of their matching
+            documents. Otherwise 0.
+          type: integer
+          format: int32
     Turn:
       description: "One turn of a conversation: a question and its answer."
       type: object

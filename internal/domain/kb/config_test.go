@@ -55,6 +55,9 @@ func full(n int) settings.Config {
 			Research:            ptr(n%2 == 0),
 			ExpandContext:       ptr(n%2 == 1),
 			SecondSearch:        ptr(n%2 == 1),
+			PopularityField:     ptr(fmt.Sprint("sales", n)),
+			PopularityWeight:    ptr(0.1 * float64(n)),
+			GroupBy:             ptr(fmt.Sprint("product", n)),
 		},
 	}
 }
@@ -285,6 +288,9 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			Research:            *c.Retrieval.Research,
 			ExpandContext:       *c.Retrieval.ExpandContext,
 			SecondSearch:        *c.Retrieval.SecondSearch,
+			PopularityField:     *c.Retrieval.PopularityField,
+			PopularityWeight:    *c.Retrieval.PopularityWeight,
+			GroupBy:             *c.Retrieval.GroupBy,
 		}
 		for path := range effectiveLeaves(&c) {
 			at := slices.Index(settings.SettingPaths, strings.TrimPrefix(path, "config."))

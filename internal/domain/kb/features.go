@@ -73,6 +73,7 @@ const (
 	FeatureTableReadings
 	FeatureFolderRules
 	FeatureRereads
+	FeatureCustomRanking
 
 	FeatureUnverifiedEmail
 	FeatureVerifiedAnswers
@@ -169,6 +170,7 @@ var features = [featureCount]struct {
 	FeatureTableReadings: {FormatEighth, "remembering how a table was read, and the column type `fraction`"},
 	FeatureFolderRules:   {FormatEighth, "access rules of folders, and listing the documents of a folder"},
 	FeatureRereads:       {FormatEighth, "counting and reprocessing outdated documents"},
+	FeatureCustomRanking: {FormatEighth, "`popularity_field` and `group_by`"},
 
 	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
 	FeatureVerifiedAnswers: {FormatEighth, "verified answers"},

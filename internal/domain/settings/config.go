@@ -92,6 +92,10 @@ type RetrievalConfig struct {
 	DocumentBoost       *bool    `json:"document_boost,omitempty"`
 	ExpandContext       *bool    `json:"expand_context,omitempty"`
 	SecondSearch        *bool    `json:"second_search,omitempty"`
+
+	PopularityField  *string  `json:"popularity_field,omitempty"` // see [ParsePopularityField]
+	PopularityWeight *float64 `json:"popularity_weight,omitempty"`
+	GroupBy          *string  `json:"group_by,omitempty"` // see [MetadataKeyOf]
 }
 
 // WithoutNewDefaults unsets the settings that storage format 2 lacks if they have their built-in values, so that
@@ -131,6 +135,10 @@ type Effective struct {
 	Research            bool // answers use research mode
 	ExpandContext       bool // answers get the text around their hits
 	SecondSearch        bool // answers search again before they refuse
+
+	PopularityField  string
+	PopularityWeight float64
+	GroupBy          string
 }
 
 // Sources has the layer that decided each of [SettingPaths], at the same index. It is an array so that

@@ -182,6 +182,28 @@ var effectiveDescriptors = []descriptor{
 		builtIn:      true,
 		afterFormat2: true,
 	},
+	&setting[string]{
+		path:         "retrieval.popularity_field",
+		field:        func(c *Config) **string { return &c.Retrieval.PopularityField },
+		effective:    func(e *Effective) *string { return &e.PopularityField },
+		builtIn:      "",
+		afterFormat2: true,
+	},
+	&setting[float64]{
+		path:         "retrieval.popularity_weight",
+		field:        func(c *Config) **float64 { return &c.Retrieval.PopularityWeight },
+		effective:    func(e *Effective) *float64 { return &e.PopularityWeight },
+		builtIn:      0.3,
+		check:        between(0.0, 1.0),
+		afterFormat2: true,
+	},
+	&setting[string]{
+		path:         "retrieval.group_by",
+		field:        func(c *Config) **string { return &c.Retrieval.GroupBy },
+		effective:    func(e *Effective) *string { return &e.GroupBy },
+		builtIn:      "",
+		afterFormat2: true,
+	},
 }
 
 // assistantDescriptors describes the settings of [AssistantConfig]. They have no built-in values.

@@ -96,6 +96,13 @@ func SettingFlags() []Setting {
 			"retrieval.document_boost",
 			"rank hits higher if the query names their document; --document-boost=false disables it",
 		},
+		{
+			"popularity-field",
+			"retrieval.popularity_field",
+			`numeric field that raises the rank of similar matches, such as sales or "position asc"`,
+		},
+		{"popularity-weight", "retrieval.popularity_weight", "share of the score that depends on that field, 0 to 1"},
+		{"group-by", "retrieval.group_by", "field whose values get one hit each, such as product_id"},
 		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
 		{
 			"expand-context",

@@ -954,9 +954,12 @@ type Total struct {
 	// candidates to check, or a knowledge base failed or has too many facet values to merge.
 	Estimate bool `protobuf:"varint,2,opt,name=estimate,proto3" json:"estimate,omitempty"`
 	// The definition of a match that was applied.
-	Matching      Matching `protobuf:"varint,3,opt,name=matching,proto3,enum=granary.v1.Matching" json:"matching,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Matching Matching `protobuf:"varint,3,opt,name=matching,proto3,enum=granary.v1.Matching" json:"matching,omitempty"`
+	// With retrieval.group_by, count is the number of groups, and this the number of their matching
+	// documents. Otherwise 0.
+	UngroupedCount int32 `protobuf:"varint,4,opt,name=ungrouped_count,json=ungroupedCount,proto3" json:"ungrouped_count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Total) Reset() {
@@ -1008,6 +1011,13 @@ func (x *Total) GetMatching() Matching {
 		return x.Matching
 	}
 	return Matching_MATCHING_UNSPECIFIED
+}
+
+func (x *Total) GetUngroupedCount() int32 {
+	if x != nil {
+		return x.UngroupedCount
+	}
+	return 0
 }
 
 // A metadata key that a request names, and that no document has which the caller may see.
@@ -1140,11 +1150,12 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\tmaxValues\x12+\n" +
 	"\fvalue_prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\vvaluePrefix\x12&\n" +
 	"\x06ranges\x18\x04 \x03(\tB\x0e\xbaH\v\x92\x01\b\x10 \"\x04r\x02\x18@R\x06ranges\x12+\n" +
-	"\bselected\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10@\"\x05r\x03(\x80\bR\bselected\"k\n" +
+	"\bselected\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10@\"\x05r\x03(\x80\bR\bselected\"\x94\x01\n" +
 	"\x05Total\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x05R\x05count\x12\x1a\n" +
 	"\bestimate\x18\x02 \x01(\bR\bestimate\x120\n" +
-	"\bmatching\x18\x03 \x01(\x0e2\x14.granary.v1.MatchingR\bmatching\">\n" +
+	"\bmatching\x18\x03 \x01(\x0e2\x14.granary.v1.MatchingR\bmatching\x12'\n" +
+	"\x0fungrouped_count\x18\x04 \x01(\x05R\x0eungroupedCount\">\n" +
 	"\n" +
 	"UnknownKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1e\n" +

@@ -725,7 +725,17 @@ type RetrievalConfig struct {
 	ExpandContext *bool `protobuf:"varint,11,opt,name=expand_context,json=expandContext,proto3,oneof" json:"expand_context,omitempty"`
 	// Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
 	// has no effect on searches. Default: true.
-	SecondSearch  *bool `protobuf:"varint,12,opt,name=second_search,json=secondSearch,proto3,oneof" json:"second_search,omitempty"`
+	SecondSearch *bool `protobuf:"varint,12,opt,name=second_search,json=secondSearch,proto3,oneof" json:"second_search,omitempty"`
+	// Custom ranking: a numeric field or metadata key, such as "sales". Among hits that match about
+	// equally well, those with higher values come first, or lower ones if " asc" follows the name.
+	// Default: the empty string, which turns it off.
+	PopularityField *string `protobuf:"bytes,13,opt,name=popularity_field,json=popularityField,proto3,oneof" json:"popularity_field,omitempty"`
+	// The share of a score that depends on popularity_field, from 0 to 1. Default: 0.3.
+	PopularityWeight *float64 `protobuf:"fixed64,14,opt,name=popularity_weight,json=popularityWeight,proto3,oneof" json:"popularity_weight,omitempty"`
+	// A field or metadata key, such as "product_id". Documents of one knowledge base that have the same
+	// value are a group, which gets one hit and counts once in totals and facets. Answers are not
+	// grouped. Default: the empty string, which turns it off.
+	GroupBy       *string `protobuf:"bytes,15,opt,name=group_by,json=groupBy,proto3,oneof" json:"group_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -891,6 +901,27 @@ func (x *RetrievalConfig) GetSecondSearch() bool {
 		return *x.SecondSearch
 	}
 	return false
+}
+
+func (x *RetrievalConfig) GetPopularityField() string {
+	if x != nil && x.PopularityField != nil {
+		return *x.PopularityField
+	}
+	return ""
+}
+
+func (x *RetrievalConfig) GetPopularityWeight() float64 {
+	if x != nil && x.PopularityWeight != nil {
+		return *x.PopularityWeight
+	}
+	return 0
+}
+
+func (x *RetrievalConfig) GetGroupBy() string {
+	if x != nil && x.GroupBy != nil {
+		return *x.GroupBy
+	}
+	return ""
 }
 
 // A resolved configuration: the value of every setting and the layer it comes from.
@@ -1138,7 +1169,7 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\b_refusal\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
-	"\x06_model\"\xfd\t\n" +
+	"\x06_model\"\xe4\v\n" +
 	"\x0fRetrievalConfig\x12;\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x16.granary.v1.SearchModeB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x04mode\x88\x01\x01\x12#\n" +
@@ -1166,7 +1197,10 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0edocument_boost\x18s \x01(\bH\x0fR\rdocumentBoost\x88\x01\x01\x12 \n" +
 	"\bresearch\x18\xc0\x02 \x01(\bH\x10R\bresearch\x88\x01\x01\x12*\n" +
 	"\x0eexpand_context\x18\v \x01(\bH\x11R\rexpandContext\x88\x01\x01\x12(\n" +
-	"\rsecond_search\x18\f \x01(\bH\x12R\fsecondSearch\x88\x01\x01B\a\n" +
+	"\rsecond_search\x18\f \x01(\bH\x12R\fsecondSearch\x88\x01\x01\x128\n" +
+	"\x10popularity_field\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01H\x13R\x0fpopularityField\x88\x01\x01\x12I\n" +
+	"\x11popularity_weight\x18\x0e \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\x14R\x10popularityWeight\x88\x01\x01\x12(\n" +
+	"\bgroup_by\x18\x0f \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01H\x15R\agroupBy\x88\x01\x01B\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_top_nB\x11\n" +
 	"\x0f_keyword_weightB\t\n" +
@@ -1187,7 +1221,10 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0f_document_boostB\v\n" +
 	"\t_researchB\x11\n" +
 	"\x0f_expand_contextB\x10\n" +
-	"\x0e_second_search\"\xa4\x02\n" +
+	"\x0e_second_searchB\x13\n" +
+	"\x11_popularity_fieldB\x14\n" +
+	"\x12_popularity_weightB\v\n" +
+	"\t_group_by\"\xa4\x02\n" +
 	"\x0fEffectiveConfig\x12*\n" +
 	"\x06config\x18\x01 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12B\n" +
 	"\asources\x18\x02 \x03(\v2(.granary.v1.EffectiveConfig.SourcesEntryR\asources\x12%\n" +

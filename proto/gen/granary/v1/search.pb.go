@@ -1488,7 +1488,12 @@ type Hit struct {
 	Verified bool `protobuf:"varint,70,opt,name=verified,proto3" json:"verified,omitempty"`
 	// In an answer: an opaque id of the attached file that the passage is from. display_name has the file's
 	// name, and document is empty.
-	Attachment    string `protobuf:"bytes,71,opt,name=attachment,proto3" json:"attachment,omitempty"`
+	Attachment string `protobuf:"bytes,71,opt,name=attachment,proto3" json:"attachment,omitempty"`
+	// With retrieval.group_by: the document's value in that field. Empty if it has none, which makes it
+	// a group of its own.
+	Group string `protobuf:"bytes,40,opt,name=group,proto3" json:"group,omitempty"`
+	// With retrieval.group_by, on a results page: how many documents of the group match.
+	GroupSize     int32 `protobuf:"varint,41,opt,name=group_size,json=groupSize,proto3" json:"group_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1761,6 +1766,20 @@ func (x *Hit) GetAttachment() string {
 	return ""
 }
 
+func (x *Hit) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Hit) GetGroupSize() int32 {
+	if x != nil {
+		return x.GroupSize
+	}
+	return 0
+}
+
 // A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text.
 type Section struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1840,7 +1859,9 @@ type ScoreParts struct {
 	Weight *float64 `protobuf:"fixed64,111,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
 	// The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
 	// title, date, metadata or opening text, and higher for long documents.
-	Document      float64 `protobuf:"fixed64,300,opt,name=document,proto3" json:"document,omitempty"`
+	Document float64 `protobuf:"fixed64,300,opt,name=document,proto3" json:"document,omitempty"`
+	// The factor by which retrieval.popularity_field changed the score. Unset if it played no part.
+	Popularity    *float64 `protobuf:"fixed64,5,opt,name=popularity,proto3,oneof" json:"popularity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1920,6 +1941,13 @@ func (x *ScoreParts) GetWeight() float64 {
 func (x *ScoreParts) GetDocument() float64 {
 	if x != nil {
 		return x.Document
+	}
+	return 0
+}
+
+func (x *ScoreParts) GetPopularity() float64 {
+	if x != nil && x.Popularity != nil {
+		return *x.Popularity
 	}
 	return 0
 }
@@ -2308,8 +2336,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xe0\n" +
-	"\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\x95\v\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -2355,7 +2382,10 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\bverified\x18F \x01(\bR\bverified\x12\x1e\n" +
 	"\n" +
 	"attachment\x18G \x01(\tR\n" +
-	"attachment\x1a;\n" +
+	"attachment\x12\x14\n" +
+	"\x05group\x18( \x01(\tR\x05group\x12\x1d\n" +
+	"\n" +
+	"group_size\x18) \x01(\x05R\tgroupSize\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
@@ -2366,7 +2396,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x05start\x18\x01 \x01(\x05R\x05start\x12\x1d\n" +
 	"\n" +
 	"body_start\x18\x02 \x01(\x05R\tbodyStart\x12\x16\n" +
-	"\x06anchor\x18\x03 \x01(\tR\x06anchor\"\xe1\x01\n" +
+	"\x06anchor\x18\x03 \x01(\tR\x06anchor\"\x95\x02\n" +
 	"\n" +
 	"ScoreParts\x12\x12\n" +
 	"\x04bm25\x18\x01 \x01(\x01R\x04bm25\x12\x18\n" +
@@ -2376,10 +2406,14 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"has_vector\x18\x04 \x01(\bR\thasVector\x12\x1d\n" +
 	"\arecency\x18n \x01(\x01H\x00R\arecency\x88\x01\x01\x12\x1b\n" +
 	"\x06weight\x18o \x01(\x01H\x01R\x06weight\x88\x01\x01\x12\x1b\n" +
-	"\bdocument\x18\xac\x02 \x01(\x01R\bdocumentB\n" +
+	"\bdocument\x18\xac\x02 \x01(\x01R\bdocument\x12#\n" +
+	"\n" +
+	"popularity\x18\x05 \x01(\x01H\x02R\n" +
+	"popularity\x88\x01\x01B\n" +
 	"\n" +
 	"\b_recencyB\t\n" +
-	"\a_weight\"/\n" +
+	"\a_weightB\r\n" +
+	"\v_popularity\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x05R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x05R\x03end\"\xbb\x02\n" +

@@ -197,6 +197,9 @@ class Total(Message):
     estimate: bool = False
     # The definition of a match that was applied.
     matching: Matching = Matching.UNSPECIFIED
+    # With retrieval.group_by, count is the number of groups, and this the number of their matching
+    # documents. Otherwise 0.
+    ungrouped_count: int = 0
 
 
 class UnknownKey(Message):

@@ -191,6 +191,16 @@ class RetrievalConfig(Message):
     # Whether Ask searches once more, in the LLM's words, for what the first hits do not answer. It
     # has no effect on searches. Default: true.
     second_search: bool | None = None
+    # Custom ranking: a numeric field or metadata key, such as "sales". Among hits that match about
+    # equally well, those with higher values come first, or lower ones if " asc" follows the name.
+    # Default: the empty string, which turns it off.
+    popularity_field: str | None = None
+    # The share of a score that depends on popularity_field, from 0 to 1. Default: 0.3.
+    popularity_weight: float | None = None
+    # A field or metadata key, such as "product_id". Documents of one knowledge base that have the same
+    # value are a group, which gets one hit and counts once in totals and facets. Answers are not
+    # grouped. Default: the empty string, which turns it off.
+    group_by: str | None = None
 
 
 class EffectiveConfig(Message):

@@ -366,6 +366,11 @@ class Hit(Cited, Message):
     # In an answer: an opaque id of the attached file that the passage is from. display_name has the file's
     # name, and document is empty.
     attachment: str = ""
+    # With retrieval.group_by: the document's value in that field. Empty if it has none, which makes it
+    # a group of its own.
+    group: str = ""
+    # With retrieval.group_by, on a results page: how many documents of the group match.
+    group_size: int = 0
 
 
 class Section(Message):
@@ -396,6 +401,8 @@ class ScoreParts(Message):
     # The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
     # title, date, metadata or opening text, and higher for long documents.
     document: float = 0.0
+    # The factor by which retrieval.popularity_field changed the score. Unset if it played no part.
+    popularity: float | None = None
 
 
 class Range(Message):
