@@ -8804,6 +8804,9 @@ components:
         createScopedTokens:
           description: The key can create scoped tokens without the admin role.
           type: boolean
+        actForMembers:
+          description: The key can search and ask on behalf of members.
+          type: boolean
         publicKey:
           $ref: "#/components/schemas/PublicKey"
           description: Set only for a public key.
@@ -9097,7 +9100,9 @@ components:
           description: The subject of the caller's credential. Empty if authentication failed.
           type: string
         credential:
-          description: "The credential type: token, provider_token, apiKey, scoped_token, session, password, sso, app or operator."
+          description: |-
+            The credential type: token, provider_token, apiKey, delegated_key, scoped_token, session, password, sso, app
+            or operator.
           type: string
         keyId:
           description: |-
@@ -10585,6 +10590,12 @@ components:
           description: |-
             Lets the key create scoped tokens without the admin role. It can then act for any user and
             group, in the knowledge bases that it can view.
+          type: boolean
+        actForMembers:
+          description: |-
+            Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
+            token is then {secret}.member.{address in base64url}. Restricted documents need allDocuments in
+            each of the key's grants. Only an admin of the tenant can set it.
           type: boolean
     CreateApiKeyResponse:
       type: object

@@ -79,6 +79,7 @@ const (
 	FeatureVerifiedAnswers
 	FeatureSCIMRole
 	FeatureHandovers
+	FeatureDelegatedKeys
 
 	FeatureReview
 	FeatureAttachments
@@ -175,6 +176,7 @@ var features = [featureCount]struct {
 	FeatureUnverifiedEmail: {FormatEighth, "`--trust-unverified-email`"},
 	FeatureVerifiedAnswers: {FormatEighth, "verified answers"},
 	FeatureSCIMRole:        {FormatEighth, "API keys with the role `scim`"},
+	FeatureDelegatedKeys:   {FormatEighth, "API keys that act for members"},
 	FeatureHandovers: {
 		FormatEighth,
 		"keeping grants with the earlier holder of an address, and `--require-scim`",

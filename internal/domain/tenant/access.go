@@ -34,6 +34,7 @@ type APIKey struct {
 
 	CallsPerMinute     int32 `json:"calls_per_minute,omitempty"`     // 0: only the tenant's limit applies
 	CreateScopedTokens bool  `json:"create_scoped_tokens,omitempty"` // allowed without the admin role
+	ActForMembers      bool  `json:"act_for_members,omitempty"`      // see [DelegatedGrants]
 
 	Public *PublicKey `json:"public,omitempty"` // set for a public key, which has no MAC
 }

@@ -291,6 +291,8 @@ type ApiKey struct {
 	CallsPerMinute int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
 	// The key can create scoped tokens without the admin role.
 	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	// The key can search and ask on behalf of members.
+	ActForMembers bool `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
 	// Set only for a public key.
 	PublicKey     *PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -390,6 +392,13 @@ func (x *ApiKey) GetCreateScopedTokens() bool {
 	return false
 }
 
+func (x *ApiKey) GetActForMembers() bool {
+	if x != nil {
+		return x.ActForMembers
+	}
+	return false
+}
+
 func (x *ApiKey) GetPublicKey() *PublicKey {
 	if x != nil {
 		return x.PublicKey
@@ -410,8 +419,12 @@ type CreateApiKeyRequest struct {
 	// Lets the key create scoped tokens without the admin role. It can then act for any user and
 	// group, in the knowledge bases that it can view.
 	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
+	// token is then {secret}.member.{address in base64url}. Restricted documents need all_documents in
+	// each of the key's grants. Only an admin of the tenant can set it.
+	ActForMembers bool `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateApiKeyRequest) Reset() {
@@ -482,6 +495,13 @@ func (x *CreateApiKeyRequest) GetCallsPerMinute() int32 {
 func (x *CreateApiKeyRequest) GetCreateScopedTokens() bool {
 	if x != nil {
 		return x.CreateScopedTokens
+	}
+	return false
+}
+
+func (x *CreateApiKeyRequest) GetActForMembers() bool {
+	if x != nil {
+		return x.ActForMembers
 	}
 	return false
 }
@@ -2295,7 +2315,7 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\x12\x16\n" +
 	"\x06member\x18Z \x01(\tR\x06member\x12)\n" +
 	"\x10password_session\x18[ \x01(\bR\x0fpasswordSession\x12.\n" +
-	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\xde\x03\n" +
+	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\x86\x04\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +
@@ -2308,9 +2328,10 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"expireTime\x12@\n" +
 	"\x0elast_used_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\flastUsedTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
-	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x125\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x125\n" +
 	"\n" +
-	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"\xce\x02\n" +
+	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"\xf6\x02\n" +
 	"\x13CreateApiKeyRequest\x12+\n" +
 	"\fdisplay_name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12;\n" +
 	"\x06grants\x18\x02 \x03(\v2\x17.granary.v1.AccessGrantB\n" +
@@ -2320,7 +2341,8 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x125\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x120\n" +
-	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"[\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\"[\n" +
 	"\x14CreateApiKeyResponse\x12+\n" +
 	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\"I\n" +

@@ -324,7 +324,8 @@ type AuditEvent struct {
 	Phase string `protobuf:"bytes,2,opt,name=phase,proto3" json:"phase,omitempty"`
 	// The subject of the caller's credential. Empty if authentication failed.
 	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The credential type: token, provider_token, api_key, scoped_token, session, password, sso, app or operator.
+	// The credential type: token, provider_token, api_key, delegated_key, scoped_token, session, password, sso, app
+	// or operator.
 	Credential string `protobuf:"bytes,4,opt,name=credential,proto3" json:"credential,omitempty"`
 	// Id of the API key. For a scoped token, the id of the key that created it, or token:{subject} if
 	// an access token did.

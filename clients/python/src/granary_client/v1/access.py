@@ -73,6 +73,8 @@ class ApiKey(Message):
     calls_per_minute: int = 0
     # The key can create scoped tokens without the admin role.
     create_scoped_tokens: bool = False
+    # The key can search and ask on behalf of members.
+    act_for_members: bool = False
     # Set only for a public key.
     public_key: PublicKey | None = None
 
@@ -91,6 +93,10 @@ class CreateApiKeyRequest(Message):
     # Lets the key create scoped tokens without the admin role. It can then act for any user and
     # group, in the knowledge bases that it can view.
     create_scoped_tokens: bool = False
+    # Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
+    # token is then {secret}.member.{address in base64url}. Restricted documents need all_documents in
+    # each of the key's grants. Only an admin of the tenant can set it.
+    act_for_members: bool = False
 
 
 class CreateApiKeyResponse(Message):

@@ -71,7 +71,8 @@ class AuditEvent(Message):
     phase: str = ""
     # The subject of the caller's credential. Empty if authentication failed.
     principal: str = ""
-    # The credential type: token, provider_token, api_key, scoped_token, session, password, sso, app or operator.
+    # The credential type: token, provider_token, api_key, delegated_key, scoped_token, session, password, sso, app
+    # or operator.
     credential: str = ""
     # Id of the API key. For a scoped token, the id of the key that created it, or token:{subject} if
     # an access token did.

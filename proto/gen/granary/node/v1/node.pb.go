@@ -7244,7 +7244,9 @@ type GetAccess struct {
 	// what the provider would state about them, or unset for nothing.
 	Author bool `protobuf:"varint,1500,opt,name=author,proto3" json:"author,omitempty"`
 	// Also returns the subjects that later identity providers have had for the subject.
-	AllSubjects   bool `protobuf:"varint,1600,opt,name=all_subjects,json=allSubjects,proto3" json:"all_subjects,omitempty"`
+	AllSubjects bool `protobuf:"varint,1600,opt,name=all_subjects,json=allSubjects,proto3" json:"all_subjects,omitempty"`
+	// Instead of a key or subject: the address of the person for whom a key acts.
+	OnBehalfOf    string `protobuf:"bytes,3,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7361,6 +7363,13 @@ func (x *GetAccess) GetAllSubjects() bool {
 		return x.AllSubjects
 	}
 	return false
+}
+
+func (x *GetAccess) GetOnBehalfOf() string {
+	if x != nil {
+		return x.OnBehalfOf
+	}
+	return ""
 }
 
 type Access struct {
@@ -8517,6 +8526,7 @@ type KeyRecord struct {
 	// 0: no limit of its own.
 	CallsPerMinute     int32         `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
 	CreateScopedTokens bool          `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	ActForMembers      bool          `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
 	PublicKey          *v1.PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -8590,6 +8600,13 @@ func (x *KeyRecord) GetCallsPerMinute() int32 {
 func (x *KeyRecord) GetCreateScopedTokens() bool {
 	if x != nil {
 		return x.CreateScopedTokens
+	}
+	return false
+}
+
+func (x *KeyRecord) GetActForMembers() bool {
+	if x != nil {
+		return x.ActForMembers
 	}
 	return false
 }
@@ -14473,7 +14490,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xfe\x02\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xa0\x03\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
@@ -14491,7 +14508,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tdenied_as\x18\xfa\n" +
 	" \x03(\tR\bdeniedAs\x12\x17\n" +
 	"\x06author\x18\xdc\v \x01(\bR\x06author\x12\"\n" +
-	"\fall_subjects\x18\xc0\f \x01(\bR\vallSubjects\"\xac\x05\n" +
+	"\fall_subjects\x18\xc0\f \x01(\bR\vallSubjects\x12 \n" +
+	"\fon_behalf_of\x18\x03 \x01(\tR\n" +
+	"onBehalfOf\"\xac\x05\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -14584,7 +14603,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\tR\asession\"@\n" +
 	"\x16RepeatMemberRevocation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x97\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xbf\x02\n" +
 	"\tKeyRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\fR\x03mac\x12\x18\n" +
@@ -14592,7 +14611,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
-	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x125\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x125\n" +
 	"\n" +
 	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"z\n" +
 	"\rOnboardTenant\x129\n" +

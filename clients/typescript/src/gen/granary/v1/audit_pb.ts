@@ -203,7 +203,8 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   principal: string;
 
   /**
-   * The credential type: token, provider_token, api_key, scoped_token, session, password, sso, app or operator.
+   * The credential type: token, provider_token, api_key, delegated_key, scoped_token, session, password, sso, app
+   * or operator.
    *
    * @generated from field: string credential = 4;
    */
