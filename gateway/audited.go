@@ -156,6 +156,8 @@ func (s *auditedStream) record(phase string, err error) error {
 		a.Credential, a.KeyID = caller.CredentialApp, c.Principal.App
 	case c.Principal.Scoped:
 		a.Credential, a.KeyID = caller.CredentialScoped, c.Principal.ParentID()
+	case c.Principal.IsDelegated():
+		a.Credential, a.KeyID = caller.CredentialDelegated, c.Principal.KeyID
 	case c.Principal.KeyID != "":
 		a.Credential, a.KeyID = caller.CredentialAPIKey, c.Principal.KeyID
 	case c.Principal.Session != "":

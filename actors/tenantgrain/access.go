@@ -65,6 +65,7 @@ func (g *tenantGrain) getAccess(h *nodev1.Header, op *nodev1.TenantCall_GetAcces
 			ExpireTime:         wire.Timestamp(k.Expires),
 			CallsPerMinute:     k.CallsPerMinute,
 			CreateScopedTokens: k.CreateScopedTokens,
+			ActForMembers:      k.ActForMembers,
 			PublicKey:          publicKeyProto(g.tenant, k),
 		}
 	}
@@ -170,6 +171,7 @@ func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 		CreatorEmail:       r.GetCreatorEmail(),
 		CallsPerMinute:     q.GetCallsPerMinute(),
 		CreateScopedTokens: q.GetCreateScopedTokens(),
+		ActForMembers:      q.GetActForMembers(),
 		Expires:            wire.TimeOf(q.GetExpireTime()),
 	}
 	for _, a := range q.GetGrants() {
@@ -216,6 +218,7 @@ func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
 		ExpireTime:         wire.Timestamp(k.Expires),
 		CallsPerMinute:     k.CallsPerMinute,
 		CreateScopedTokens: k.CreateScopedTokens,
+		ActForMembers:      k.ActForMembers,
 		PublicKey:          publicKeyProto(g.tenant, k),
 	}
 	if at := g.keyUses[k.ID]; at > 0 {

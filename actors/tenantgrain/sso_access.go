@@ -19,6 +19,8 @@ func (p *singleSignOn) completeAccess(q *nodev1.GetAccess, out *nodev1.Access) {
 		p.addSession(q.GetSession(), out)
 	case q.GetApp() != "":
 		p.addApp(q.GetApp(), out)
+	case q.GetOnBehalfOf() != "":
+		p.addRepresented(q.GetOnBehalfOf(), out)
 	case q.GetSubject() != "":
 		p.addToken(q, out)
 	case len(q.GetPrincipals())+len(q.GetDeniedAs()) > 0:
@@ -51,6 +53,18 @@ func (p *singleSignOn) addApp(id string, out *nodev1.Access) {
 		out.Person.ForeignAddress = m.EmailSet.After(app.Created)
 		p.addSubject(m, claims.Subject, out)
 	}
+}
+
+// addRepresented adds the member for whom a key acts, if the address is a member's.
+func (p *singleSignOn) addRepresented(address string, out *nodev1.Access) {
+	m, found := p.tenant.Members().Find(address)
+	if !found {
+		return
+	}
+
+	p.addMember(m, false, out)
+	out.Person.Unconfirmed = p.tenant.SSO().NeedsSignIn(m)
+	out.Person.Workspace = m.StatedWorkspace()
 }
 
 // addToken handles an access token, and the parent of a scoped token.

@@ -25,7 +25,7 @@ func (l *Log) nameUsers(batch []storeapi.Access) {
 		}
 		mac.Reset()
 		key := a.KeyID
-		if a.Credential == "scoped_token" ||
+		if a.Credential == "scoped_token" || a.Credential == "delegated_key" ||
 			a.Credential == "app" { // the same user, whichever key or app acts for them
 			key = ""
 		}

@@ -62,6 +62,7 @@ type accessKey struct {
 	member               string // the id of the member who created a scoped token, or who has the principals
 	session              string // the digest of a session token that a server issued
 	app                  string // the id in an app's token that a server issued
+	onBehalfOf           string // the address of a person for whom a permitted key acts
 	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]
 	deniedAs             string // with principals: those that count only in deny lists
 	provider             bool   // instead of a credential: the tenant's identity provider is wanted

@@ -47,6 +47,7 @@ func (k accessKey) query() (*nodev1.GetAccess, error) {
 		Email:      k.email,
 		MemberId:   k.member,
 		Session:    k.session,
+		OnBehalfOf: k.onBehalfOf,
 
 		IdentityProvider: k.provider,
 	}

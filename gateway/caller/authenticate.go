@@ -200,6 +200,9 @@ func (auth *Authenticator) verifyPrincipal(
 // principal returns the holder of a token or an API key, with its permissions.
 func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, token string) (Principal, error) {
 	if strings.HasPrefix(token, apikey.Prefix) {
+		if key, suffix, isDelegated := strings.Cut(token, delegationSeparator); isDelegated {
+			return auth.admitDelegated(ctx, key, suffix)
+		}
 		k, err := auth.readKey(token)
 		if err != nil {
 			return Principal{}, err
@@ -267,8 +270,11 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 }
 
 // IsLockedOut reports whether err refuses a valid credential: its tenant is suspended or deleted, or admits only
-// provisioned people.
+// provisioned people, or it is a key that may not act for a person.
 func IsLockedOut(err error) bool {
+	if _, isRefused := errors.AsType[delegationRefusal](err); isRefused {
+		return true
+	}
 	return apierror.Is(err, apierror.ReasonTenantSuspended) || apierror.Is(err, apierror.ReasonTenantDeleted) ||
 		apierror.Is(err, apierror.ReasonSSORejected)
 }

@@ -18,15 +18,16 @@ import (
 
 // Kinds of credentials in the audit log.
 const (
-	CredentialToken    = "token"
-	CredentialProvider = "provider_token" // of the tenant's own identity provider
-	CredentialAPIKey   = "api_key"
-	CredentialScoped   = "scoped_token"
-	CredentialApp      = "app"
-	CredentialSession  = "session"
-	CredentialPassword = "password" // also an invitation, with which a password is set
-	CredentialSSO      = "sso"      // a sign-in at the tenant's own identity provider
-	CredentialOperator = "operator"
+	CredentialToken     = "token"
+	CredentialProvider  = "provider_token" // of the tenant's own identity provider
+	CredentialAPIKey    = "api_key"
+	CredentialScoped    = "scoped_token"
+	CredentialDelegated = "delegated_key" // an API key that acts for a person
+	CredentialApp       = "app"
+	CredentialSession   = "session"
+	CredentialPassword  = "password" // also an invitation, with which a password is set
+	CredentialSSO       = "sso"      // a sign-in at the tenant's own identity provider
+	CredentialOperator  = "operator"
 )
 
 // WithCall returns a context that carries c.

@@ -92,6 +92,8 @@ type Principal struct {
 	App      string // the id of the connected app that calls as Member; "" for other credentials
 	appScope string // the only knowledge base that the app may read; "" for all of the member's
 
+	delegation delegation // for whom an API key acts
+
 	// ProviderVersion is set if the tenant's own identity provider issued the token, or the parent of a scoped token.
 	ProviderVersion   int64
 	providerCheckedAt time.Time // when that version was last known to be current

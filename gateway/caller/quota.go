@@ -38,7 +38,8 @@ func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo
 	if auth.deferSearchCharge(c, info.Spec.Procedure) {
 		return nil
 	}
-	if uncounted[info.Spec.Procedure] && !p.Scoped { // an end user must not use up the allowance of the parent key
+	// An end user must not use up the allowance of the parent key.
+	if uncounted[info.Spec.Procedure] && !p.Scoped && !p.IsDelegated() {
 		if now := auth.now(); auth.cache.entry(p.callerKey(), now).takeExempt(now) {
 			return nil
 		}

@@ -117,6 +117,10 @@ func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Re
 
 // resolveGroups completes a principal with its groups, and with the roles that they give to a token's subject.
 func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) error {
+	if p.IsDelegated() { // see [Authenticator.actForPerson]
+		return nil
+	}
+
 	reader, access, err := auth.expand(ctx, p)
 	if err != nil {
 		return err

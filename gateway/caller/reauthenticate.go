@@ -49,6 +49,13 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	}
 	p.checkedAt, p.hasGroups = t.checkedAt, a.GetHasGroups()
 	switch {
+	case p.IsDelegated():
+		if err := auth.actForPerson(ctx, &p, a); err != nil {
+			return err
+		}
+		if p.Subject != c.Principal.Subject { // the address is now another person's
+			return Unauthenticated()
+		}
 	case p.App != "":
 		p.actAsMember(a)
 	case p.Scoped && p.Public == nil:

@@ -120,8 +120,11 @@ func scopedGrants(claims *nodev1.ScopedTokenClaims, held []tenant.Grant, need te
 }
 
 // confine denies a scoped token the methods that are not open to it, and requests from other origins.
-// Other credentials pass.
+// It also limits the methods of a delegated key. Other credentials pass.
 func confine(c *Call, info *connect.CallInfo) error {
+	if c.Principal.IsDelegated() {
+		return c.Principal.delegation.confine(info.Spec.Procedure)
+	}
 	if !c.Principal.Scoped {
 		return nil
 	}
@@ -142,9 +145,9 @@ func confine(c *Call, info *connect.CallInfo) error {
 	return nil
 }
 
-// scopedCaller returns what a knowledge base must enforce, or nil unless p holds a scoped token.
+// scopedCaller returns what a knowledge base must enforce, or nil unless p is limited like a scoped token.
 func (p Principal) scopedCaller() *nodev1.ScopedCaller {
-	if !p.Scoped {
+	if !p.Scoped && p.delegation.audience != audiencePublic {
 		return nil
 	}
 	return &nodev1.ScopedCaller{Filter: p.Claims.GetScope().GetFilter()}

@@ -91,6 +91,7 @@ func (t *storedTurn) dropAnswer() { *t = storedTurn{Question: t.Question} }
 // conversations can be erased.
 func (s answers) conversationKeys(ctx context.Context, user *v1.EndUser, id string) (keys []string) {
 	p, asUser := caller.FromContext(ctx).Principal, user.GetUser()
+	id = p.StoragePrefix() + id
 	hash := func(subject, asUser string) string {
 		return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q", subject, p.Scoped, asUser, id)))
 	}

@@ -72,6 +72,9 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	if (req.GetCallsPerMinute() != 0 || req.GetCreateScopedTokens()) && !s.Allows(kb.FeatureScopedTokens) {
 		return nil, kb.UpgradeUnfinished() // a tenant on an older node would ignore these fields
 	}
+	if req.GetActForMembers() && !s.Allows(kb.FeatureDelegatedKeys) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	isSCIM := func(g *v1.AccessGrant) bool { return g.GetRole() == string(tenant.RoleSCIM) }
 	if slices.ContainsFunc(req.GetGrants(), isSCIM) && !s.Allows(kb.FeatureSCIMRole) {
 		return nil, kb.UpgradeUnfinished()

@@ -24,7 +24,7 @@ func HasSCIMRole(grants []Grant) bool {
 
 // checkSCIMKey allows the key no other permission, because it outlasts its creator.
 func checkSCIMKey(giver []Grant, k APIKey) error {
-	if !slices.Equal(k.Grants, []Grant{{Role: RoleSCIM}}) || k.CreateScopedTokens {
+	if !slices.Equal(k.Grants, []Grant{{Role: RoleSCIM}}) || k.CreateScopedTokens || k.ActForMembers {
 		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
 			"The role scim applies to the whole tenant, and its key can have no other permission.")
 	}

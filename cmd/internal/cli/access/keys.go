@@ -91,10 +91,15 @@ func keyPermissions(k *granaryv1.ApiKey) string {
 	if k.GetPublicKey() != nil {
 		return "public key of knowledge base " + k.GetPublicKey().GetKnowledgeBase()
 	}
+
+	text := grantTexts(k.GetGrants())
 	if k.GetCreateScopedTokens() {
-		return grantTexts(k.GetGrants()) + ", can create scoped tokens"
+		text += ", can create scoped tokens"
 	}
-	return grantTexts(k.GetGrants())
+	if k.GetActForMembers() {
+		text += ", can act for members"
+	}
+	return text
 }
 
 func rateText(callsPerMinute int32) string {
@@ -175,6 +180,8 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		"calls per minute, for the key and its scoped tokens together (default: only the tenant's limit)")
 	delegate := cmd.Flags().Bool("scoped-tokens", false,
 		"let the key create scoped tokens for any user, without the admin role")
+	actForMembers := cmd.Flags().Bool("act-for-members", false,
+		"let the key search and ask on behalf of members; their restricted documents also need --all-documents")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.CreateApiKeyRequest{
 			DisplayName:        strings.Join(args, ""),
@@ -182,6 +189,7 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 			RequestId:          cmdutil.RequestID(),
 			CallsPerMinute:     *rate,
 			CreateScopedTokens: *delegate,
+			ActForMembers:      *actForMembers,
 		}
 		var err error
 		if req.ExpireTime, err = cmdutil.ParseExpiry(*expires, time.Now()); err != nil {
@@ -192,6 +200,12 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 			(k.GetCallsPerMinute() != *rate || k.GetCreateScopedTokens() != *delegate) {
 			return fmt.Errorf(
 				"the server is too old for --rate-limit and --scoped-tokens, and created the key without them; run: granary key revoke %s",
+				resource.KeyID(k.GetName()),
+			)
+		}
+		if k := res.GetApiKey(); err == nil && k.GetActForMembers() != *actForMembers {
+			return fmt.Errorf(
+				"the server is too old for --act-for-members, and created the key without it; run: granary key revoke %s",
 				resource.KeyID(k.GetName()),
 			)
 		}

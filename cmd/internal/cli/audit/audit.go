@@ -165,7 +165,7 @@ func printAuditEvents(o *output.Printer, list []*granaryv1.AuditEvent) {
 			what += fmt.Sprintf(" × %d", e.GetCount())
 		}
 		who := output.Dash(e.GetPrincipal())
-		if e.GetCredential() == "scoped_token" {
+		if e.GetCredential() == "scoped_token" || e.GetCredential() == "delegated_key" {
 			who += " via " + e.GetKeyId()
 		}
 		row := output.Cells(

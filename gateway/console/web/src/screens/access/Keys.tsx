@@ -35,6 +35,7 @@ const columns: Columns<ApiKey> = {
       <Grants grants={key.grants} />
       {key.publicKey && <Subtext>public key, for anyone</Subtext>}
       {key.createScopedTokens && <Subtext>can create scoped tokens</Subtext>}
+      {key.actForMembers && <Subtext>can act for members</Subtext>}
       {key.callsPerMinute > 0 && <Subtext>{key.callsPerMinute} calls per minute</Subtext>}
     </>
   ),
@@ -112,6 +113,7 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
           expireTime,
           callsPerMinute: Number(form.get("rate")),
           createScopedTokens: form.has("delegate"),
+          actForMembers: form.has("actForMembers"),
         };
       }}
     >
@@ -126,6 +128,11 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
       <RoleField withScim={isTenantAdmin} onChange={setRole}>
         <RoleScopeFields />
         <Checkbox name="delegate" label="Can create tokens for any end user" />
+        <Checkbox
+          name="actForMembers"
+          label="Can search and ask on behalf of members"
+          description="For a chat bot. It gets only what both the key and the member may see."
+        />
       </RoleField>
       <NativeSelect
         name="days"
