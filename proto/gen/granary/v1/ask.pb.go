@@ -157,7 +157,7 @@ type AskRequest struct {
 	AnnouncedLog AnswerLog `protobuf:"varint,14,opt,name=announced_log,json=announcedLog,proto3,enum=granary.v1.AnswerLog" json:"announced_log,omitempty"`
 	// Requests AskResponse.answer_token.
 	WithAnswerToken bool `protobuf:"varint,15,opt,name=with_answer_token,json=withAnswerToken,proto3" json:"with_answer_token,omitempty"`
-	// Up to 10 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+	// Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
 	// With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
 	// of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
 	// while the files are parsed, also before the turn_id of a background answer.
@@ -416,7 +416,10 @@ type Attachment struct {
 	// Default: detected from the content and the name.
 	MediaType string `protobuf:"bytes,3,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
 	// Text that needs no extraction. Treated as text/plain unless media_type is set.
-	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
+	// for the files of earlier turns, which a caller that keeps the history sends again.
+	BestEffort    bool `protobuf:"varint,5,opt,name=best_effort,json=bestEffort,proto3" json:"best_effort,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -479,13 +482,18 @@ func (x *Attachment) GetText() string {
 	return ""
 }
 
+func (x *Attachment) GetBestEffort() bool {
+	if x != nil {
+		return x.BestEffort
+	}
+	return false
+}
+
 // One turn of a conversation: a question and its answer.
 type Turn struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Question string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
-	Answer   string                 `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
-	// The files of this question. If one is unreadable or exceeds a limit, the answer says that it was left out.
-	Attachments   []*Attachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Question      string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	Answer        string                 `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -532,13 +540,6 @@ func (x *Turn) GetAnswer() string {
 		return x.Answer
 	}
 	return ""
-}
-
-func (x *Turn) GetAttachments() []*Attachment {
-	if x != nil {
-		return x.Attachments
-	}
-	return nil
 }
 
 type AskResponse struct {
@@ -1438,7 +1439,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\rannounced_log\x18\x0e \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\fannouncedLog\x12*\n" +
 	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerToken\x12=\n" +
 	"\vattachments\x18\x10 \x03(\v2\x16.granary.v1.AttachmentB\x03\x80\x01\x01R\vattachmentsB\v\n" +
-	"\t_research\"\x83\x01\n" +
+	"\t_research\"\xa4\x01\n" +
 	"\n" +
 	"Attachment\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
@@ -1446,11 +1447,12 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12'\n" +
 	"\n" +
 	"media_type\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\tmediaType\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"\x97\x01\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x1f\n" +
+	"\vbest_effort\x18\x05 \x01(\bR\n" +
+	"bestEffort\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\x12E\n" +
-	"\vattachments\x18\x03 \x03(\v2\x16.granary.v1.AttachmentB\v\xbaH\x05\x92\x01\x02\x10d\x80\x01\x01R\vattachments\"\x80\x03\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x80\x03\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
@@ -1581,32 +1583,31 @@ var file_granary_v1_ask_proto_depIdxs = []int32{
 	15, // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
 	16, // 4: granary.v1.AskRequest.announced_log:type_name -> granary.v1.AnswerLog
 	2,  // 5: granary.v1.AskRequest.attachments:type_name -> granary.v1.Attachment
-	2,  // 6: granary.v1.Turn.attachments:type_name -> granary.v1.Attachment
-	17, // 7: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
-	5,  // 8: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
-	7,  // 9: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	8,  // 10: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
-	6,  // 11: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	18, // 12: granary.v1.Citation.figure:type_name -> granary.v1.Figure
-	19, // 13: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
-	0,  // 14: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	14, // 15: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	17, // 16: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
-	5,  // 17: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
-	7,  // 18: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
-	20, // 19: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
-	14, // 20: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	1,  // 21: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	9,  // 22: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
-	11, // 23: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
-	4,  // 24: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	10, // 25: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
-	12, // 26: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
-	24, // [24:27] is the sub-list for method output_type
-	21, // [21:24] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	17, // 6: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	5,  // 7: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
+	7,  // 8: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
+	8,  // 9: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
+	6,  // 10: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	18, // 11: granary.v1.Citation.figure:type_name -> granary.v1.Figure
+	19, // 12: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
+	0,  // 13: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	14, // 14: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	17, // 15: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
+	5,  // 16: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	7,  // 17: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
+	20, // 18: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
+	14, // 19: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	1,  // 20: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	9,  // 21: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
+	11, // 22: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
+	4,  // 23: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	10, // 24: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
+	12, // 25: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
+	23, // [23:26] is the sub-list for method output_type
+	20, // [20:23] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }

@@ -699,7 +699,9 @@ type StoredConversation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Turns []*Turn                `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty"`
 	// Set if the user has renamed it.
-	Title         string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	// The names and the extracted text of its attachments.
+	Attachments   []*Attachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -746,6 +748,13 @@ func (x *StoredConversation) GetTitle() string {
 		return x.Title
 	}
 	return ""
+}
+
+func (x *StoredConversation) GetAttachments() []*Attachment {
+	if x != nil {
+		return x.Attachments
+	}
+	return nil
 }
 
 type ExportEndUserResponse struct {
@@ -1098,10 +1107,11 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"j\n" +
 	"\x0fEndUserFeedback\x12%\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x120\n" +
-	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"R\n" +
+	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"\x8c\x01\n" +
 	"\x12StoredConversation\x12&\n" +
 	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\x12\x14\n" +
-	"\x05title\x18\x02 \x01(\tR\x05title\"\x85\x02\n" +
+	"\x05title\x18\x02 \x01(\tR\x05title\x128\n" +
+	"\vattachments\x18\x03 \x03(\v2\x16.granary.v1.AttachmentR\vattachments\"\x85\x02\n" +
 	"\x15ExportEndUserResponse\x127\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x1b.granary.v1.EndUserFeedbackR\bfeedback\x12D\n" +
 	"\rconversations\x18\x02 \x03(\v2\x1e.granary.v1.StoredConversationR\rconversations\x12\x16\n" +
@@ -1164,7 +1174,8 @@ var file_granary_v1_erasure_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),       // 16: google.protobuf.Timestamp
 	(*Feedback)(nil),                    // 17: granary.v1.Feedback
 	(*Turn)(nil),                        // 18: granary.v1.Turn
-	(*Member)(nil),                      // 19: granary.v1.Member
+	(*Attachment)(nil),                  // 19: granary.v1.Attachment
+	(*Member)(nil),                      // 20: granary.v1.Member
 }
 var file_granary_v1_erasure_proto_depIdxs = []int32{
 	16, // 0: granary.v1.ErasureReceipt.request_time:type_name -> google.protobuf.Timestamp
@@ -1174,28 +1185,29 @@ var file_granary_v1_erasure_proto_depIdxs = []int32{
 	1,  // 4: granary.v1.ListErasureReceiptsResponse.receipts:type_name -> granary.v1.ErasureReceipt
 	17, // 5: granary.v1.EndUserFeedback.feedback:type_name -> granary.v1.Feedback
 	18, // 6: granary.v1.StoredConversation.turns:type_name -> granary.v1.Turn
-	9,  // 7: granary.v1.ExportEndUserResponse.feedback:type_name -> granary.v1.EndUserFeedback
-	10, // 8: granary.v1.ExportEndUserResponse.conversations:type_name -> granary.v1.StoredConversation
-	19, // 9: granary.v1.ExportEndUserResponse.member:type_name -> granary.v1.Member
-	1,  // 10: granary.v1.EraseEndUserResponse.receipt:type_name -> granary.v1.ErasureReceipt
-	1,  // 11: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
-	2,  // 12: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
-	4,  // 13: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
-	6,  // 14: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
-	8,  // 15: granary.v1.ErasureService.ExportEndUser:input_type -> granary.v1.ExportEndUserRequest
-	12, // 16: granary.v1.ErasureService.EraseEndUser:input_type -> granary.v1.EraseEndUserRequest
-	14, // 17: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
-	3,  // 18: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
-	5,  // 19: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
-	7,  // 20: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
-	11, // 21: granary.v1.ErasureService.ExportEndUser:output_type -> granary.v1.ExportEndUserResponse
-	13, // 22: granary.v1.ErasureService.EraseEndUser:output_type -> granary.v1.EraseEndUserResponse
-	15, // 23: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	19, // 7: granary.v1.StoredConversation.attachments:type_name -> granary.v1.Attachment
+	9,  // 8: granary.v1.ExportEndUserResponse.feedback:type_name -> granary.v1.EndUserFeedback
+	10, // 9: granary.v1.ExportEndUserResponse.conversations:type_name -> granary.v1.StoredConversation
+	20, // 10: granary.v1.ExportEndUserResponse.member:type_name -> granary.v1.Member
+	1,  // 11: granary.v1.EraseEndUserResponse.receipt:type_name -> granary.v1.ErasureReceipt
+	1,  // 12: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
+	2,  // 13: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
+	4,  // 14: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
+	6,  // 15: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
+	8,  // 16: granary.v1.ErasureService.ExportEndUser:input_type -> granary.v1.ExportEndUserRequest
+	12, // 17: granary.v1.ErasureService.EraseEndUser:input_type -> granary.v1.EraseEndUserRequest
+	14, // 18: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
+	3,  // 19: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
+	5,  // 20: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
+	7,  // 21: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
+	11, // 22: granary.v1.ErasureService.ExportEndUser:output_type -> granary.v1.ExportEndUserResponse
+	13, // 23: granary.v1.ErasureService.EraseEndUser:output_type -> granary.v1.EraseEndUserResponse
+	15, // 24: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
+	19, // [19:25] is the sub-list for method output_type
+	13, // [13:19] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_erasure_proto_init() }

@@ -100,7 +100,7 @@ class AskRequest(Message):
     announced_log: AnswerLog = AnswerLog.UNSPECIFIED
     # Requests AskResponse.answer_token.
     with_answer_token: bool = False
-    # Up to 10 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+    # Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
     # With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
     # of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
     # while the files are parsed, also before the turn_id of a background answer.
@@ -118,6 +118,9 @@ class Attachment(Message):
     media_type: str = ""
     # Text that needs no extraction. Treated as text/plain unless media_type is set.
     text: str = ""
+    # If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
+    # for the files of earlier turns, which a caller that keeps the history sends again.
+    best_effort: bool = False
 
 
 class Turn(Message):
@@ -125,8 +128,6 @@ class Turn(Message):
 
     question: str = ""
     answer: str = ""
-    # The files of this question. If one is unreadable or exceeds a limit, the answer says that it was left out.
-    attachments: list[Attachment] = []
 
 
 class AskResponse(Message):

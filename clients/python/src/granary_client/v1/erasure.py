@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Message
-from .ask import Turn
+from .ask import Attachment, Turn
 from .member import Member
 from .search import Feedback
 
@@ -128,6 +128,8 @@ class StoredConversation(Message):
     turns: list[Turn] = []
     # Set if the user has renamed it.
     title: str = ""
+    # The names and the extracted text of its attachments.
+    attachments: list[Attachment] = []
 
 
 class ExportEndUserResponse(Message):
