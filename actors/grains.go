@@ -22,6 +22,7 @@ import (
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -255,6 +256,11 @@ func (g *Grains) BackfillRedactions(ctx context.Context) {
 
 // Failures returns the tracker of grains that cannot be loaded or written.
 func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
+
+// ParseAttachment parses a question's file on this node, see [ingest.Pipeline.ParseAttachment].
+func (g *Grains) ParseAttachment(ctx context.Context, u attachment.Upload) (*attachment.File, error) {
+	return g.pipeline.ParseAttachment(ctx, u)
+}
 
 // EmbeddingQueries wraps the asker of a cluster's gateway, so that queries are embedded on this node and
 // not on the owner of the knowledge base.

@@ -276,6 +276,9 @@ func (r replayer) eraseConversations(ctx context.Context) error {
 		}
 		for _, key := range keys {
 			r.repeat(target, func() error {
+				if err := history.Attachments().Erase(ctx, key); err != nil {
+					return err
+				}
 				if err := (answertext.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}).Delete(
 					ctx,
 					key,

@@ -14,7 +14,7 @@ const MaxTitleBytes = 300
 
 // Passage is a piece of a document.
 type Passage struct {
-	Document string // its resource name; empty for the result of a tool
+	Document string // its resource name, or the id of an attachment; empty for the result of a tool
 	Title    string // document title and the passage's headings
 	Text     string
 	URL      string    // the document's origin, if it is a URL
@@ -25,6 +25,7 @@ type Passage struct {
 	FromTool   bool // it is a count or a list, and no piece of a document
 	IsFigure   bool // it has a picture
 	IsVerified bool // it is a verified answer
+	IsAttached bool // it is from a file that the user has attached
 
 	Position int // in the reading order of the prompt
 	// Continuation replaces Text, which may overlap the passage at the previous position, if the prompt has that one too.

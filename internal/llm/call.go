@@ -93,7 +93,7 @@ func (c *Client) Complete(ctx context.Context, req Request) (Reply, error) {
 
 // Stream is like [Client.Complete], and also passes the text on as it arrives. Each attempt gets a new output.
 func (c *Client) Stream(ctx context.Context, req Request, newOutput func() Output) (Reply, error) {
-	stop := startHeartbeat(ctx)
+	stop := StartHeartbeat(ctx)
 	defer stop()
 
 	hadRoom := c.needsRoom.Load()

@@ -19,8 +19,8 @@ func WithHeartbeat(ctx context.Context, beat func()) context.Context {
 	return context.WithValue(ctx, heartbeatKey{}, beat)
 }
 
-// startHeartbeat starts that of ctx, if it has one. stop returns when it has ended.
-func startHeartbeat(ctx context.Context) (stop func()) {
+// StartHeartbeat starts that of ctx, if it has one. stop returns when it has ended.
+func StartHeartbeat(ctx context.Context) (stop func()) {
 	beat, ok := ctx.Value(heartbeatKey{}).(func())
 	if !ok {
 		return func() {}

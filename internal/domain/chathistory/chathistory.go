@@ -7,13 +7,15 @@
 //	the answer under the turn id, in an [answertext.Store]          erased with any of its sources
 //	titles/{key of the question}                                    the title, with the latest turn
 //
+// Its files are in an [attachment.Store], under the key of the question.
+//
 // Keys are not encrypted, so they have the user and the workspace as hashes.
 //
 // Invariants:
 //   - A question is written once, so no write brings back what a concurrent deletion removed.
 //   - No answer outlives its question. Both are deleted in one transaction, and [Store.PutAnswer] looks for the
 //     question after each write. A background answer is written again as it grows.
-//   - Only the keys of the question and the title name the user. The citation index has the turn id alone.
+//   - Only the keys of the question, its files and the title name the user. The citation index has the turn id alone.
 //
 // Authority: none over access. The caller decides who the user is, and whether they may still read an answer.
 package chathistory
@@ -31,6 +33,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/answertext"
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -197,6 +200,7 @@ var (
 type NewQuestion struct {
 	ConversationID string
 	Text           string
+	Attachments    []*attachment.File
 	Retention      time.Duration
 
 	Replaces   string // the id of the first turn that [Store.Commit] will erase, if any
@@ -229,6 +233,9 @@ func (s Store) AddQuestion(ctx context.Context, owner Owner, q NewQuestion) (Tur
 		}
 	}
 	if err := s.Entries.PutEntry(ctx, s.Tenant, string(t), []byte(q.Text), q.Retention); err != nil {
+		return "", err
+	}
+	if err := s.putAttachments(ctx, t, q.Attachments, q.Retention); err != nil {
 		return "", err
 	}
 	if len(earlier) == 0 {
@@ -309,6 +316,9 @@ func (s Store) EraseUser(ctx context.Context, user string) (int, error) {
 	if err := s.shortenTitled(ctx, userPrefix(user), 0); err != nil {
 		return 0, err
 	}
+	if err := s.Attachments().Erase(ctx, userPrefix(user)); err != nil {
+		return 0, err
+	}
 	return len(all), s.deleteConversations(ctx, all)
 }
 
@@ -353,7 +363,15 @@ func (s Store) Shorten(ctx context.Context, turns []Turn, retention time.Duratio
 			ttls[answertext.EntryKey(t.answerKey())] = ttl
 		}
 
+		// Files go first, because a retry finds them only by their questions. The second pass is for those that were being
+		// written meanwhile, whose writer has still seen its question.
+		if err := s.shortenAttachments(ctx, batch, ttls); err != nil {
+			return err
+		}
 		if err := s.Entries.ShortenEntries(ctx, s.Tenant, ttls); err != nil {
+			return err
+		}
+		if err := s.shortenAttachments(ctx, batch, ttls); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,117 @@
+// Package attachment has the files that users attach to questions, and keeps their text for follow-ups.
+//
+// Invariants:
+//   - Only the extracted text is stored, in the TTL store. Nothing of it reaches a journal, a blob or an index.
+//   - Its keys contain the key of its question, so whatever erases a user's questions finds their files.
+//
+// Authority: none over access. The caller decides whose question it is.
+package attachment
+
+import (
+	"fmt"
+	"strings"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
+
+// Limits of one question.
+const (
+	MaxFiles       = 20
+	MaxUploadBytes = 20 << 20
+	// MaxTextBytes is about 1,200 pages, as [File.Size] counts.
+	MaxTextBytes = 4 << 20
+)
+
+// TooLargeError returns the refusal of a question whose files exceed the limits.
+func TooLargeError() *apierror.Error {
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonAttachmentTooLarge,
+		"A question can have up to %d attachments with %d MiB in all.", MaxFiles, MaxUploadBytes>>20).
+		With("limit", fmt.Sprint(MaxUploadBytes))
+}
+
+// Upload is a file to parse.
+type Upload struct {
+	Name      string
+	MediaType string // may be empty
+	Content   []byte
+
+	Tenant   string
+	MaxSlots int // the tenant's limit of concurrent processing
+}
+
+// File is a parsed attachment. Its JSON form is stored.
+type File struct {
+	ID        string   `json:"id"` // equal for the same name and content
+	Name      string   `json:"name"`
+	MediaType string   `json:"media_type,omitempty"`
+	Warnings  []string `json:"warnings,omitempty"` // about what the text lacks
+	Chunks    []Chunk  `json:"chunks"`
+}
+
+// Chunk is a passage of a file. The chunks of a file do not overlap.
+type Chunk struct {
+	Text     string   `json:"text"`
+	Headings []string `json:"headings,omitempty"`
+	Page     int32    `json:"page,omitempty"`
+	Start    int64    `json:"start"`
+	End      int64    `json:"end"`
+}
+
+func (c Chunk) size() int {
+	const otherFields = 64
+
+	size := otherFields + len(c.Text)
+	for _, heading := range c.Headings {
+		size += len(heading)
+	}
+	return size
+}
+
+// Size estimates the bytes that a file takes, in memory or in the store.
+func (f *File) Size() (size int) {
+	for _, c := range f.Chunks {
+		size += c.size()
+	}
+	return size
+}
+
+// TotalSize is the sum of [File.Size].
+func TotalSize(files []*File) (size int) {
+	for _, f := range files {
+		size += f.Size()
+	}
+	return size
+}
+
+// Truncate drops the chunks beyond maxBytes, except the first, and adds a warning about them.
+func (f *File) Truncate(maxBytes int) {
+	for i, c := range f.Chunks {
+		if maxBytes -= c.size(); maxBytes >= 0 || i == 0 {
+			continue
+		}
+
+		warning := fmt.Sprintf("it is too long, so the last %d%% of it was left out", 100-100*i/len(f.Chunks))
+		if c.Page > 0 {
+			warning += fmt.Sprintf(", starting on page %d", c.Page)
+		}
+		f.Warnings = append(f.Warnings, warning)
+
+		// Copies free the parser's text, of which the chunks are slices.
+		kept := make([]Chunk, i)
+		for at := range kept {
+			kept[at] = f.Chunks[at]
+			kept[at].Text = strings.Clone(kept[at].Text)
+		}
+		f.Chunks = kept
+		return
+	}
+}
+
+// Text returns the text of all chunks.
+func (f *File) Text() string {
+	texts := make([]string, len(f.Chunks))
+	for i, c := range f.Chunks {
+		texts[i] = c.Text
+	}
+	return strings.Join(texts, "\n\n")
+}
