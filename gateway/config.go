@@ -44,6 +44,7 @@ const (
 	readMaxBytes     = 1 << 20 // most requests are far smaller
 	streamMaxBytes   = 3 << 20 // 1 MiB of data, also as base64 in JSON, with headroom
 	inlineMaxBytes   = 16 << 20
+	askMaxBytes      = 32 << 20 // 20 MiB of attachments, also as base64 in JSON
 )
 
 // Config holds the gateway's dependencies and settings. The first four are required. The others are grouped by
@@ -129,6 +130,8 @@ type TenantAPI struct {
 	OnConsumption storeapi.ConsumptionFunc
 	// Conversations is required with Answers or TenantLLMs.
 	Conversations service.Conversations
+	// ParseAttachment is required with Answers or TenantLLMs.
+	ParseAttachment answers.AttachmentParser
 
 	// Receipts reads erasure receipts, and may be nil. ReceiptKey verifies them.
 	Receipts   tenancy.Receipts

@@ -157,13 +157,14 @@ func (g *Gateway) apiServer() *connect.Server {
 
 	searcher := search.Searcher{Backend: g.backend, Multi: g.cfg.MultiSearcher}
 	answerer := answers.Register(s, g.backend, answers.Config{
-		Searcher:      searcher,
-		Answers:       g.cfg.Answers,
-		TenantLLMs:    g.cfg.TenantLLMs,
-		AnswersAtOnce: g.cfg.AnswersAtOnce,
-		OnConsumption: g.cfg.OnConsumption,
-		Conversations: g.cfg.Conversations,
-		Lifetime:      g.base,
+		Searcher:        searcher,
+		Answers:         g.cfg.Answers,
+		TenantLLMs:      g.cfg.TenantLLMs,
+		ParseAttachment: g.cfg.ParseAttachment,
+		AnswersAtOnce:   g.cfg.AnswersAtOnce,
+		OnConsumption:   g.cfg.OnConsumption,
+		Conversations:   g.cfg.Conversations,
+		Lifetime:        g.base,
 	})
 	search.Register(s, searcher, answerer, review.New(g.backend, g.cfg.Conversations, answerer))
 

@@ -36,6 +36,8 @@ func maxMessageBytes(spec connect.Spec) int {
 		granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
 		granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
 		return inlineMaxBytes // 4 MiB of inline content, which JSON escapes and base64 expand
+	case granaryv1connect.AskServiceAskProcedure:
+		return askMaxBytes
 	}
 	return readMaxBytes
 }

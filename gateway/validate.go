@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/gateway/admission"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/attachment"
 )
 
 // strictCodecs are binary and JSON. Unknown JSON fields are refused: a
@@ -102,6 +103,10 @@ func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	case connect.CodeCanceled, connect.CodeDeadlineExceeded:
 		return err
 	case connect.CodeResourceExhausted:
+		info, isKnown := connect.CallInfoForServerContext(ctx)
+		if isKnown && maxMessageBytes(info.Spec) == askMaxBytes { // only attachments make a question that large
+			return attachment.TooLargeError()
+		}
 		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
 			"The request exceeds this method's size limit.")
 	case connect.CodeInvalidArgument:

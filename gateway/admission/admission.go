@@ -116,6 +116,21 @@ func ExpectStream(ctx context.Context, account string, window int64) {
 	}
 }
 
+// Shrink frees the memory of a body that has been read, except for the bytes of it that its handler still keeps.
+func Shrink(ctx context.Context, bytes int64) {
+	b, ok := ctx.Value(bodyKey{}).(*body)
+	if !ok {
+		return
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if bytes < b.covered {
+		b.covered = bytes
+		b.held.Shrink(copies * bytes)
+	}
+}
+
 // MayBeLarge reports whether the body of a request may be large enough to need a reservation.
 func MayBeLarge(ctx context.Context) bool {
 	b, ok := ctx.Value(bodyKey{}).(*body)

@@ -3,8 +3,8 @@
 // Authority: it decides what the LLM reads. It reads as the caller of Ask, and stores nothing.
 //
 // Invariants:
-//   - Every passage could have been found by the question's own search: the request's knowledge bases, filter, user
-//     and revision apply to each.
+//   - Every passage is from an attachment, or could have been found by the question's own search: the request's
+//     knowledge bases, filter, user and revision apply to each.
 //   - The caller gets a passage before the first statement that cites it, and its number never changes.
 //   - A complete answer streams from its first citation, and costs no call for a second search.
 package answering
@@ -47,9 +47,10 @@ type Listener interface {
 
 // Job is one admitted question. [Job.Run] changes none of its fields but Used.
 type Job struct {
-	Request    *v1.AskRequest // whose history has all earlier turns
-	Cited      []Citation     // by the last of those turns, if that is known
-	Assistants Assistants
+	Request     *v1.AskRequest // whose history has all earlier turns
+	Cited       []Citation     // by the last of those turns, if that is known
+	Assistants  Assistants
+	Attachments Attachments
 
 	Backend  Backend
 	LLM      *LLM
@@ -103,6 +104,7 @@ func (j *Job) question(instructions string) prompts.Question {
 	return prompts.Question{
 		Text:         j.Request.GetQuestion(),
 		History:      j.Request.GetHistory(),
+		Attachments:  j.Attachments.outline(),
 		Instructions: instructions,
 		Style:        j.Request.GetStyle(),
 		MaxTokens:    int(j.Request.GetMaxTokens()),

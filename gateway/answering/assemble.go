@@ -23,6 +23,9 @@ type Context struct {
 	ranked  []*v1.Hit          // see [ranking.withNeighbours]
 	earlier *earlierAttempt    // nil before a second search
 	steps   int                // of research
+
+	partEnds []int // see [prompts.Question.PartEnds]
+	isLookup bool  // see [reading.isLookup]
 }
 
 // Found returns the context as the API shows it: as the hits of a search.
@@ -34,7 +37,7 @@ func (c *Context) Found() *v1.SearchResponse {
 
 // assemble decides what the LLM reads. All passages share the budget of one prompt, in this order: what the question
 // asks for by name, date or calculation, the hits with what the previous answer cited, and the text around the hits.
-// Only a whole document may take several prompts.
+// Only a whole document or attachments may take several prompts.
 func (j *Job) assemble(
 	ctx context.Context,
 	plan prompts.Plan,
@@ -50,6 +53,12 @@ func (j *Job) assemble(
 	}
 	budget := j.LLM.Budget()
 	question := cmp.Or(plan.Standalone, j.Request.GetQuestion())
+
+	// Attachments take most of each prompt, so a named document cannot be read in parts of its own.
+	if c.HasAttachments = len(j.Attachments.Files) > 0; c.HasAttachments {
+		budget.Prompt = budget.Prompt * (100 - partPercent) / 100
+		budget.Document = budget.Prompt
+	}
 
 	j.recall(ctx, c, budget.Prompt)
 	if earlier != nil {
@@ -70,8 +79,16 @@ func (j *Job) assemble(
 		}
 		j.expand(c, ranked, others)
 	}
+
+	c.Gaps = append(c.Gaps, j.Attachments.gaps()...)
+	if c.HasAttachments {
+		return c, j.attach(ctx, c, plan)
+	}
 	return c, nil
 }
+
+// isWholeText reports whether the context is a whole document, or attachments that take several calls.
+func (c *Context) isWholeText() bool { return c.Required > 0 && len(c.partEnds) != 1 }
 
 // mayExpand reports whether the context may have more passages than the search has hits. Whoever limits the hits also
 // limits the prompt, unless they ask for both.

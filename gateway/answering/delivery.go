@@ -25,6 +25,10 @@ func (d *delivery) announce(c *Context) error {
 
 	earlier := d.hits
 	for _, h := range c.Hits {
+		if len(c.partEnds) > 1 { // several parts can have the same passage
+			earlier = d.hits
+		}
+
 		at := evidence.IndexOf(earlier, h)
 		if at < 0 {
 			at = len(d.hits)

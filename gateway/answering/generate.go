@@ -113,7 +113,7 @@ func (d *draft) conclude(end prompts.End) {
 		d.end.Outcome = v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED
 
 		// What one part of a long document lacks, another may have.
-		d.isPartial = end.Partial || d.admitsGap && c.Required == 0
+		d.isPartial = end.Partial || d.admitsGap && !c.isWholeText()
 	}
 }
 
@@ -137,6 +137,8 @@ func statementOf(s answercheck.Statement, hits []*v1.Hit) *v1.AnswerStatement {
 			Figure:   h.GetFigure(),
 			Time:     citedTime(h, s.Text),
 			Verified: h.GetVerified(),
+
+			Attachment: h.GetAttachment(),
 		})
 	}
 	return out

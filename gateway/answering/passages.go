@@ -18,6 +18,14 @@ import (
 // promptFor returns the input of the prompt that writes the answer.
 func (j *Job) promptFor(c *Context) prompts.Question {
 	q := questionWith(j.questionFor(c), c.Evidence)
+	q.PartEnds = c.partEnds
+	if len(c.partEnds) > 1 { // each call has its own reading order
+		q.Passages = nil
+		for _, end := range c.partEnds {
+			q.Passages = append(q.Passages, withPassages(q, c.Hits[len(q.Passages):end]).Passages...)
+		}
+	}
+
 	q.MaySearchAgain = j.allowsSecondSearch(c)
 	if c.earlier == nil {
 		return q
@@ -33,18 +41,23 @@ func (j *Job) promptFor(c *Context) prompts.Question {
 
 // questionWith adds the evidence to a question.
 func questionWith(q prompts.Question, e *evidence.Evidence) prompts.Question {
-	q.Passages = passagesOf(e.Hits, q.Text)
 	q.Required = e.Required
 	q.Optional = e.Optional
 	q.Conclusions = e.Conclusions
 	q.MayLackRows = e.MayLackRows()
 	q.Figures = figuresOf(e)
+	return withPassages(q, e.Hits)
+}
+
+// withPassages gives a question the passages of one prompt.
+func withPassages(q prompts.Question, hits []*v1.Hit) prompts.Question {
+	q.Passages = passagesOf(hits, q.Text)
 
 	var previous *v1.Hit
-	order := passages.ReadingOrder(e.Hits)
+	order := passages.ReadingOrder(hits)
 	for position, at := range order {
-		hit := e.Hits[at]
-		isCut := position+1 < len(order) && continuesBlock(e.Hits[order[position+1]], hit)
+		hit := hits[at]
+		isCut := position+1 < len(order) && continuesBlock(hits[order[position+1]], hit)
 
 		q.Passages[at].Position = position
 		if isCut {
@@ -82,7 +95,7 @@ func passagesOf(hits []*v1.Hit, question string) (out []answercheck.Passage) {
 
 func passageOf(h *v1.Hit, question string) answercheck.Passage {
 	p := answercheck.Passage{
-		Document: h.GetDocument(),
+		Document: passages.SourceOf(h),
 		Title:    tools.Title(h),
 		Text:     textOf(h, question, false),
 		URL:      h.GetSourceUrl(),
@@ -96,7 +109,8 @@ func passageOf(h *v1.Hit, question string) answercheck.Passage {
 	}
 	p.IsFigure = h.GetFigure() != nil
 	p.IsVerified = h.GetVerified()
-	p.FromTool = h.GetDocument() == ""
+	p.IsAttached = h.GetAttachment() != ""
+	p.FromTool = p.Document == ""
 	return p
 }
 

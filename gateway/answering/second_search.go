@@ -49,7 +49,7 @@ func (j *Job) answer(ctx context.Context, plan prompts.Plan, c *Context) (*draft
 // question about a whole document has got all of it.
 func (j *Job) allowsSecondSearch(c *Context) bool {
 	isOn := settingsOf(c.search).GetSecondSearch() && j.LLM.WritesQueries()
-	return isOn && c.earlier == nil && c.steps == 0 && c.Required == 0
+	return isOn && c.earlier == nil && c.steps == 0 && !c.isWholeText()
 }
 
 // maySearchAgain also asks whether the client could resolve the citations of new passages.
@@ -64,7 +64,7 @@ func (j *Job) searchAgain(ctx context.Context, plan prompts.Plan, first *draft, 
 	if err != nil {
 		return nil, err
 	}
-	if !hasNew || !j.Used.Allows(1) {
+	if hasMore := hasNew || first.context.isLookup; !hasMore || !j.Used.Allows(1) {
 		return first, nil
 	}
 
@@ -113,6 +113,7 @@ func (j *Job) searchMissing(ctx context.Context, d *draft) (_ ranking, hasNew bo
 	results, err := j.searchAll(ctx, seen.search, rephrased.Queries)
 	if err != nil {
 		seen.Gaps = append(seen.Gaps, "A second search in other words failed.")
+		seen.isLookup = false // the rest of the attachments would need searches too
 		return ranking{}, false, ctx.Err()
 	}
 	seen.Queries = append(seen.Queries, rephrased.Queries...)
@@ -169,9 +170,9 @@ type earlierAttempt struct {
 // keepEarlier adds what the first draft has cited to a second context, right after the best new hit. The queries and the
 // start of the answer may quote anything in the first context, so its documents remain sources.
 func (j *Job) keepEarlier(c *Context) {
-	isCount := func(h *v1.Hit) bool { return h.GetDocument() == "" } // which the second context makes again
-	cited := slices.DeleteFunc(slices.Clone(c.earlier.cited), isCount)
-	c.Hits = passages.Distinct(slices.Insert(c.Hits, 1, cited...))
+	isAddedAgain := func(h *v1.Hit) bool { return h.GetDocument() == "" } // a count or an attachment
+	cited := slices.DeleteFunc(slices.Clone(c.earlier.cited), isAddedAgain)
+	c.Hits = passages.Distinct(slices.Insert(c.Hits, min(1, len(c.Hits)), cited...))
 	j.keepLimits(c)
 
 	first := c.earlier.context

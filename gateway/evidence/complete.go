@@ -47,7 +47,7 @@ func (e *Evidence) complete(ctx context.Context, n needs, b Budget) error {
 	}
 
 	names, err := e.namedFiles(ctx, n.question+" "+n.subject)
-	if err != nil {
+	if err != nil || e.HasAttachments && len(names) == 0 {
 		return err
 	}
 	if n.page > 0 {

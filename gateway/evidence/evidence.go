@@ -23,6 +23,8 @@ type Evidence struct {
 	Listed []*v1.CountedDocument
 	// HasFacets means that a hit may quote the metadata of documents that it does not name.
 	HasFacets bool
+	// HasAttachments means that "this document" and "page 3" refer to a file of the user.
+	HasAttachments bool
 	// Gaps tell the reader, in a sentence each, what the question needs and the hits lack.
 	Gaps []string
 	// Notes report, in a sentence each, fallbacks that do not make the answer partial.
@@ -70,7 +72,8 @@ func (e *Evidence) scoped(ctx context.Context) context.Context {
 // IndexOf returns the index of the same passage among some hits, or -1.
 func IndexOf(hits []*v1.Hit, h *v1.Hit) int {
 	return slices.IndexFunc(hits, func(o *v1.Hit) bool {
-		return o.GetStart() == h.GetStart() && o.GetDocument() == h.GetDocument() && o.GetText() == h.GetText()
+		isSameSource := o.GetDocument() == h.GetDocument() && o.GetAttachment() == h.GetAttachment()
+		return isSameSource && o.GetStart() == h.GetStart() && o.GetText() == h.GetText()
 	})
 }
 

@@ -42,12 +42,21 @@ type needs struct {
 
 var asksPage = lazyregexp.New(`(?:^|\PL)(?:page|slide|p\.) ?([1-9]\d{0,4})\b`)
 
+// PageOf returns the page or slide that a question asks about, or 0.
+func PageOf(question string, in Intent) int32 {
+	if m := asksPage.FindStringSubmatch(normalize(question)); m != nil && in.Page == 0 {
+		page, _ := strconv.ParseInt(m[1], 10, 32) // the pattern allows only small numbers
+		return int32(page)
+	}
+	return in.Page
+}
+
 // needsOf combines the LLM's intent with what the rules recognize.
 func needsOf(question string, in Intent, now time.Time) needs {
 	n := needs{
 		question: normalize(question),
 		subject:  normalize(in.Subject),
-		page:     in.Page,
+		page:     PageOf(question, in),
 		byLLM:    in.Summary,
 		unknown:  in.Unknown,
 	}
@@ -70,11 +79,6 @@ func needsOf(question string, in Intent, now time.Time) needs {
 
 	if n.periods == nil && n.count == nil { // in a count, the rules take a date for a word
 		n.periods = daysIn(n.question, now)
-	}
-
-	if m := asksPage.FindStringSubmatch(n.question); m != nil && n.page == 0 {
-		page, _ := strconv.ParseInt(m[1], 10, 32) // the pattern allows only small numbers
-		n.page = int32(page)
 	}
 
 	if in.Latest && n.subject != "" {

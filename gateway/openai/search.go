@@ -133,6 +133,9 @@ type citation struct {
 
 func hitOf(h *v1.Hit, revision int64) hit {
 	_, id := splitDocument(h.GetDocument())
+	if h.GetAttachment() != "" {
+		id = "attachment-" + h.GetAttachment()
+	}
 	return hit{
 		FileID:     id,
 		Filename:   h.GetDisplayName(),

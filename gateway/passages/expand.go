@@ -35,7 +35,10 @@ type place struct {
 	ordinal  int32
 }
 
-func placeOf(h *v1.Hit) place { return place{h.GetDocument(), h.GetVersion(), h.GetChunk()} }
+// SourceOf identifies the document or the attachment of a passage. It is "" for a count or a calculation.
+func SourceOf(h *v1.Hit) string { return cmp.Or(h.GetDocument(), h.GetAttachment()) }
+
+func placeOf(h *v1.Hit) place { return place{SourceOf(h), h.GetVersion(), h.GetChunk()} }
 
 // Contains reports whether a chunk is among some passages.
 func Contains(passages []*v1.Hit, chunk *v1.Hit) bool {

@@ -50,16 +50,16 @@ func ReadingOrder(passages []*v1.Hit) []int {
 	first := make(map[string]int)
 	for i, h := range slices.Backward(passages) {
 		order[i] = i
-		first[h.GetDocument()] = i
+		first[SourceOf(h)] = i
 		if h.GetVerified() {
-			first[h.GetDocument()] -= len(passages)
+			first[SourceOf(h)] -= len(passages)
 		}
 	}
 
 	slices.SortStableFunc(order, func(i, j int) int {
 		a, b := passages[i], passages[j]
 		return cmp.Or(
-			cmp.Compare(first[a.GetDocument()], first[b.GetDocument()]),
+			cmp.Compare(first[SourceOf(a)], first[SourceOf(b)]),
 			cmp.Compare(a.GetVersion(), b.GetVersion()),
 			cmp.Compare(a.GetChunk(), b.GetChunk()),
 		)
@@ -71,7 +71,7 @@ func ReadingOrder(passages []*v1.Hit) []int {
 func Follows(h, previous *v1.Hit) bool {
 	next := placeOf(previous)
 	next.ordinal++
-	return h.GetDocument() != "" && placeOf(h) == next
+	return SourceOf(h) != "" && placeOf(h) == next
 }
 
 // WithoutOverlap returns a passage without the sentences that it repeats of the previous one, which may be nil. Rows

@@ -40,6 +40,8 @@ type streamedAnswer struct {
 	found *granaryv1.SearchResponse
 	said  []*granaryv1.AnswerStatement
 	end   *granaryv1.AnswerEnd
+
+	answerID string
 }
 
 func ask(ctx context.Context, c *nodetest.Clients, req *granaryv1.AskRequest) (out streamedAnswer, err error) {
@@ -56,7 +58,7 @@ func ask(ctx context.Context, c *nodetest.Clients, req *granaryv1.AskRequest) (o
 		case err != nil:
 			return out, err
 		case m.GetFound() != nil:
-			out.found = m.GetFound()
+			out.found, out.answerID = m.GetFound(), m.GetAnswerId()
 		case m.GetStatement() != nil:
 			out.said = append(out.said, m.GetStatement())
 		case m.GetEnd() != nil:

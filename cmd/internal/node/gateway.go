@@ -87,6 +87,8 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			ReceiptKey:     n.receiptPublicKey(),
 			WebhookSecrets: n.webhooks,
 			Trail:          n.auditChain,
+
+			ParseAttachment: n.grains.ParseAttachment,
 		},
 		OperatorAPI: n.newOperatorAPI(),
 		HTTP: gateway.HTTP{

@@ -24,7 +24,7 @@ func (c *Completed) memoryDemand() memory.Demand {
 		WorkerOnly: c.isWorkerOnly(),
 	}
 
-	// The parsers of a node that is only a gateway are its import workers.
+	// The parsers of a node that is only a gateway are its import workers, and those of attachments.
 	if !c.processesDocuments() {
 		d.MaxParsers = importWorkers
 	}

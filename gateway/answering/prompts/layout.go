@@ -20,6 +20,9 @@ func (w *Writer) Fit(q Question) int {
 	return given
 }
 
+// Room returns the bytes that one prompt has for passages.
+func (w *Writer) Room(q Question) int { return frameOf(q, llm.NewMark(), w.config.MaxPrompt).room }
+
 // layOutPassages renders the passages that fit into budget, and returns their number. If not even the first fits, it is
 // cut to clippedBytes.
 func layOutPassages(q Question, mark string, budget, clippedBytes int) (text string, given int) {
@@ -131,6 +134,9 @@ func passageBlock(mark string, number int, p answercheck.Passage, maxBytes int) 
 	about := ""
 	if p.IsVerified {
 		about += ", a verified answer"
+	}
+	if p.IsAttached {
+		about += ", attached"
 	}
 	if p.IsFigure {
 		about += ", a figure"

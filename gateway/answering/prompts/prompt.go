@@ -30,6 +30,11 @@ type Question struct {
 	Optional int
 	Usage    *llm.Usage // receives the tokens of all calls; may be nil
 
+	// Attachments has the names and the beginnings of the user's files, for the prompts that write queries.
+	Attachments string
+	// PartEnds has the number of passages up to the end of each call, if there are attachments.
+	PartEnds []int
+
 	// Begun has the statements that the user has already got, which the answer continues.
 	Begun []string
 	// MaySearchAgain means that a second search can follow, so the model names what it lacks before it answers.
@@ -101,6 +106,10 @@ const descriptionNote = "A line that begins with " + kb.DescriptionMark + "was w
 const verifiedNote = `An editor has checked each passage whose number is followed by "a verified answer". ` +
 	"If it is about what the user asks, follow and cite it, even where other passages differ. Otherwise ignore it. "
 
+// attachmentNote precedes the reminder if the user has attached files.
+const attachmentNote = `Each passage whose number is followed by "attached" is from a file that the user has attached, ` +
+	`which "this file" or "it" may mean. The others are from the knowledge base. If you compare them, cite both. `
+
 // Shares of the prompt.
 const (
 	historyShare = 4 // history gets 1/historyShare of the prompt
@@ -110,9 +119,14 @@ const (
 	conclusionsShare = 8 // the conclusions of research get 1/conclusionsShare
 )
 
-// prompt builds the messages. All untrusted text goes into one message between delimiters. It also returns how many
-// passages fit into maxBytes.
-func prompt(q Question, mark string, maxBytes int) (messages []llm.Message, passages int) {
+// frame is the text of a prompt around its passages.
+type frame struct {
+	instructions, background, notes, question string
+
+	room int // the bytes that it leaves for passages
+}
+
+func frameOf(q Question, mark string, maxBytes int) frame {
 	instructions := clip.Bytes(strings.TrimSpace(answercheck.Sanitize(q.Instructions)), maxBytes/2)
 	if instructions != "" {
 		instructions = instructionsIntro + instructions
@@ -124,13 +138,20 @@ func prompt(q Question, mark string, maxBytes int) (messages []llm.Message, pass
 	question := mark + " question\n" + excerpt(q.Text, maxBytes/textShare)
 	notes := q.notes()
 
-	budget := max(maxBytes-len(instructions+background+notes+question), maxBytes/textShare)
-	text, passages := layOutPassages(q, mark, budget, min(budget, maxBytes/2))
+	room := max(maxBytes-len(instructions+background+notes+question), maxBytes/textShare)
+	return frame{instructions: instructions, background: background, notes: notes, question: question, room: room}
+}
+
+// prompt builds the messages. All untrusted text goes into one message between delimiters. It also returns how many
+// passages fit into maxBytes.
+func prompt(q Question, mark string, maxBytes int) (messages []llm.Message, passages int) {
+	f := frameOf(q, mark, maxBytes)
+	text, passages := layOutPassages(q, mark, f.room, min(f.room, maxBytes/2))
 
 	missing := missingLast
 	switch {
 	case q.offset > 0 || passages < q.Required:
-		notes += partNote
+		f.notes += partNote
 		missing = missingElsewhere
 	case q.MaySearchAgain:
 		missing = missingFirst
@@ -140,8 +161,8 @@ func prompt(q Question, mark string, maxBytes int) (messages []llm.Message, pass
 	if q.hasImages {
 		system += imageRule
 	}
-	user := text + background + "Today is " + q.today() + ". " + notes + fmt.Sprintf(reminder, missing) + question
-	return llm.NewMessages(system+instructions, user), passages
+	user := text + f.background + "Today is " + q.today() + ". " + f.notes + fmt.Sprintf(reminder, missing) + f.question
+	return llm.NewMessages(system+f.instructions, user), passages
 }
 
 // notes returns the rules that only some prompts need.
@@ -157,6 +178,9 @@ func (q Question) notes() (notes string) {
 	}
 	if slices.ContainsFunc(q.Passages, func(p answercheck.Passage) bool { return p.IsVerified }) {
 		notes += verifiedNote
+	}
+	if q.Attachments != "" {
+		notes += attachmentNote
 	}
 	if len(q.Begun) > 0 {
 		notes += begunNote

@@ -323,15 +323,10 @@ func (r *research) rules() string {
 
 func (r *research) question() string {
 	maxBytes := r.config.MaxPrompt / textShare
-	return backgroundBlocks(
-		r.q,
-		r.mark,
-		maxBytes,
-	) + llm.Block(
-		r.mark,
-		"question",
-		excerpt(r.q.Text, maxBytes/textShare),
-	)
+	return backgroundBlocks(r.q, r.mark, maxBytes) +
+		llm.Block(r.mark, "beginnings of the user's files, which the writer reads and no tool finds",
+			excerpt(r.q.Attachments, maxBytes/textShare)) +
+		llm.Block(r.mark, "question", excerpt(r.q.Text, maxBytes/textShare))
 }
 
 // render returns passages up to about maxBytes.

@@ -46,9 +46,6 @@ type End struct {
 	ImageFallback Fallback
 }
 
-// maxParts is the most calls in which the model reads required passages.
-const maxParts = 10
-
 // Budget returns how many bytes of passages the model reads in one call, and how many a question should require at most.
 func (w *Writer) Budget() evidence.Budget {
 	const fullParts = 6 // leaves room for the passages' headers
@@ -65,10 +62,14 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 	checker, limit, before := q.newFigureChecker(), q.MaxTokens, q.Usage.Output
 	images := newImagePicker(q, w.config.MaxImages)
 
-	previous := strings.Join(q.Begun, "")
+	previous, said := strings.Join(q.Begun, ""), make(repeats)
 	for parts := 1; ; parts++ {
 		separate := previous != ""
-		end, given, err := w.writePart(ctx, q, images, func(s answercheck.Statement) error {
+		end, given, err := w.writePart(ctx, q.currentPart(), images, func(s answercheck.Statement) error {
+			if said.has(q, s) {
+				return nil
+			}
+
 			s.Unsupported = checker.Unsupported(s, q.offset)
 			s.Renumber(q.offset)
 			if separate {
@@ -82,6 +83,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 			return End{}, err
 		}
 
+		given = q.consumed(given)
 		q.offset += given
 		q.Passages = q.Passages[given:]
 		q.Required -= given
@@ -96,7 +98,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 			Fallback:  cmp.Or(end.Fallback, all.Fallback),
 		}
 		q.MaxTokens = limit - int(q.Usage.Output-before)
-		if all.Unread == 0 || parts == maxParts || limit > 0 && q.MaxTokens <= 0 || !q.Usage.Allows(1) {
+		if all.Unread == 0 || parts == q.maxCalls() || limit > 0 && q.MaxTokens <= 0 || !q.Usage.Allows(1) {
 			all.Images = images.sent
 			all.ImageFallback = w.reportImages(ctx, images)
 			return all, nil
@@ -135,7 +137,7 @@ func (w *Writer) writePart(
 		if err == nil && overflow != nil {
 			end.Fallback = w.reportFallback(ctx, shorterPrompt, overflow)
 			// The next part has the required passages that did not fit, but not the others.
-			end.Fallback.Partial = q.Required <= given && given < intended
+			end.Fallback.Partial = (q.Required <= given || len(q.PartEnds) > 0) && given < intended
 		}
 
 		if llm.ExceedsContext(err) && hasOptional {

@@ -73,6 +73,7 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 	err := s.api.Read(w, r, &in)
 	var ask *v1.AskRequest
 	if err == nil {
+		s.api.LoadFiles(r.Context(), in.Messages)
 		ask, err = in.question()
 	}
 	if err != nil {

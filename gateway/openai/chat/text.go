@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/conversation"
+	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/internal/citemarks"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -57,11 +58,11 @@ func (t *text) cite(hit int32) int {
 	h := t.hits[hit-1]
 	page := webAddress(h.GetSourceUrl())
 	link := cmp.Or(page, webAddress(t.links.Hit(h)))
-	if h.GetDocument() == "" { // a list of documents
+	if h.GetDocument() == "" { // an attachment, or a list of documents
 		link = ""
 	}
 	s := source{
-		Source:    sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
+		Source:    sourceName{fmt.Sprintf("%s#%d-%d", passages.SourceOf(h), h.GetStart(), h.GetEnd()), nameOf(h), link},
 		Document:  []string{h.GetText()},
 		Distances: []float64{h.GetScore()},
 	}
@@ -134,6 +135,9 @@ func nameOf(h *v1.Hit) string {
 	name := cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), h.GetDocument())
 	if h.GetVerified() {
 		return "Verified answer: " + name
+	}
+	if h.GetAttachment() != "" {
+		return "Attachment: " + name
 	}
 	return name
 }

@@ -8,6 +8,7 @@ package conversation
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -35,10 +36,11 @@ type Message struct {
 	Content Content `json:"content"`
 }
 
-// Content is the text of a message, given as a string or in parts.
+// Content is the text and the files of a message, given as a string or in parts.
 type Content struct {
 	Text        string
-	unsupported string // the type of a part that is not text
+	files       []*file
+	unsupported string // the type of a part that is neither text nor a file
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -46,7 +48,11 @@ func (c *Content) UnmarshalJSON(data []byte) error {
 	if !bytes.HasPrefix(data, []byte("[")) {
 		return json.Unmarshal(data, &c.Text)
 	}
-	var parts []struct{ Type, Text string }
+	var parts []struct {
+		Type, Text string
+		File       json.RawMessage
+		filePart
+	}
 	if err := json.Unmarshal(data, &parts); err != nil {
 		return err
 	}
@@ -55,6 +61,9 @@ func (c *Content) UnmarshalJSON(data []byte) error {
 		switch p.Type {
 		case "text", "input_text", "output_text":
 			texts = append(texts, p.Text)
+		case "file", "input_file":
+			_ = json.Unmarshal(p.File, &p.filePart) // a file without content is reported later
+			c.files = append(c.files, p.decode())
 		default:
 			c.unsupported = "'" + clip.Bytes(p.Type, 40) + "'"
 		}
@@ -78,7 +87,9 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 	for _, m := range messages {
 		switch m.Role {
 		case "system", "developer":
-			style = append(style, m.Content.Text)
+			own, context := splitContext(m.Content.Text)
+			style = append(style, own)
+			out.Attachments = append(out.Attachments, contextAttachments(context)...)
 		case "user", "assistant":
 			dialog = append(dialog, m)
 		}
@@ -87,8 +98,16 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 		return nil, wire.Invalid(param, "The last message must be a user message with the question.")
 	}
 	if kind := dialog[len(dialog)-1].Content.unsupported; kind != "" {
-		return nil, wire.Invalid(param, "The question must be text only, but has content of type "+kind+".")
+		return nil, wire.Invalid(param, "The question must have only text and files, but has content of type "+kind+".")
 	}
+
+	files, err := attachmentsOf(dialog)
+	if err != nil {
+		return nil, err
+	}
+	_, context := splitContext(dialog[len(dialog)-1].Content.Text)
+	out.Attachments = slices.Concat(out.GetAttachments(), files, contextAttachments(context))
+
 	turns := turnsOf(dialog)
 	out.Style = clip.Bytes(strings.TrimSpace(strings.Join(style, "\n")), maxTextBytes)
 	out.Question, out.History = turns[len(turns)-1].GetQuestion(), turns[:len(turns)-1]
@@ -106,39 +125,18 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 func turnsOf(dialog []Message) (turns []*v1.Turn) {
 	dialog = dialog[max(0, len(dialog)-2*maxTurns):] // each turn but the last has at least two
 	for i, m := range dialog {
+		own, _ := splitContext(m.Content.Text)
 		switch last := len(turns) - 1; {
 		case m.Role == "user" && i > 0 && dialog[i-1].Role == "user":
-			turns[last].Question = clip.Middle(
-				turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text),
-				maxTextBytes,
-				"\n",
-			)
+			turns[last].Question = clip.Middle(turns[last].GetQuestion()+"\n"+own, maxTextBytes, "\n")
 		case m.Role == "user":
-			turns = append(
-				turns,
-				&v1.Turn{Question: clip.Middle(withoutAttachments(m.Content.Text), maxTextBytes, "\n")},
-			)
+			turns = append(turns, &v1.Turn{Question: clip.Middle(own, maxTextBytes, "\n")})
 		case last >= 0:
 			answer, _, _ := strings.Cut(m.Content.Text, SourcesHeading)
 			turns[last].Answer = clip.Bytes(turns[last].GetAnswer()+answer, maxTextBytes)
 		}
 	}
 	return turns
-}
-
-// withoutAttachments returns the user's own words from a message that Open WebUI has prefixed with
-// a prompt template and the text of attached files.
-func withoutAttachments(text string) string {
-	const end = "</context>"
-	at := strings.LastIndex(text, end)
-	if at < 0 || !strings.HasPrefix(text, "### Task:") {
-		return text
-	}
-	rest := text[at+len(end):]
-	if _, query, tagged := strings.Cut(rest, "<user_query>"); tagged { // older templates
-		rest, _, _ = strings.Cut(query, "</user_query>")
-	}
-	return strings.TrimSpace(rest)
 }
 
 // SetKnowledgeBases names the one or several knowledge bases that a question is answered from.

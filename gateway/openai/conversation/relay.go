@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/gateway/openai/wire"
 	"granary.dev/granary/gateway/restriction"
+	"granary.dev/granary/internal/domain/attachment"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -24,7 +25,7 @@ const (
 	heartbeat = 15 * time.Second
 	// writeTimeout is the longest pause of a client while it receives.
 	writeTimeout = 30 * time.Second
-	// maxBody leaves room for the pictures that front ends resend with every question.
+	// maxBody leaves room for the files and pictures that front ends resend with every question.
 	maxBody = 32 << 20
 )
 
@@ -32,11 +33,16 @@ const (
 type API struct {
 	ask    granaryv1connect.AskServiceClient
 	access granaryv1connect.AccessServiceClient
+	files  granaryv1connect.FileServiceClient
 }
 
 // NewAPI returns an API that calls through client.
 func NewAPI(client *connect.Client) API {
-	return API{granaryv1connect.NewAskServiceClient(client), granaryv1connect.NewAccessServiceClient(client)}
+	return API{
+		ask:    granaryv1connect.NewAskServiceClient(client),
+		access: granaryv1connect.NewAccessServiceClient(client),
+		files:  granaryv1connect.NewFileServiceClient(client),
+	}
 }
 
 // Read decodes a request's body. It ignores unknown fields, unless one is a user or a filter outside the paths that the
@@ -53,6 +59,10 @@ func (a API) Read(w http.ResponseWriter, r *http.Request, into any, alsoRead ...
 	var body bytes.Buffer
 	r.Body = io.NopCloser(io.TeeReader(r.Body, &body)) // the server closes the original
 	if err := wire.ReadKnown(w, r, into, maxBytes); err != nil {
+		if e := wire.ErrorOf(err); e.Status == http.StatusRequestEntityTooLarge {
+			e.Message += " " + attachment.TooLargeError().Message
+			return e
+		}
 		return err
 	}
 

@@ -50,6 +50,8 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var ask *v1.AskRequest
 	err := s.api.Read(w, r, &in, "tools.filters")
 	if err == nil {
+		messages, _ := in.messages(false)
+		s.api.LoadFiles(r.Context(), messages)
 		ask, err = in.question(true)
 	}
 	if err != nil {

@@ -52,9 +52,9 @@ func (t *storedTurn) citedKnowledgeBases() (ids []string) {
 }
 
 // standaloneQuestion returns the rewrite of a follow-up. It has words of the earlier turns, so it is "" unless the
-// whole conversation concerns one knowledge base.
+// whole conversation concerns one knowledge base, and has no attachment.
 func (a *answerStream) standaloneQuestion(result answering.Result) string {
-	if len(a.history) == 0 {
+	if len(a.history) == 0 || a.turn.Private {
 		return ""
 	}
 
@@ -102,7 +102,7 @@ func (a *answerStream) recordQuestion(ctx context.Context, result answering.Resu
 		Anonymous: a.log == v1.AnswerLog_ANSWER_LOG_ANONYMOUS,
 	}
 	all, ids := askedKnowledgeBases(a.req, result.FirstSearch)
-	if a.isUnanswered(result) {
+	if a.isUnanswered(result) && !a.turn.Private { // what an attachment lacks is no gap in the documents
 		record.Unanswered = cmp.Or(result.End.GetStandaloneQuestion(), a.req.GetQuestion())
 		if len(ids) == 0 {
 			ids, record.Shared = all, true

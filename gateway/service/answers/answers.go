@@ -2,6 +2,7 @@ package answers
 
 import (
 	"context"
+	"slices"
 
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
@@ -60,7 +61,26 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if err != nil {
 		return err
 	}
-	if reply := answering.CourtesyReply(req.GetQuestion()); reply != "" && len(assistants) > 0 {
+
+	// Nothing is parsed for a caller who can read none of the knowledge bases.
+	if len(req.GetAttachments()) > 0 && len(assistants) == 0 {
+		if _, err := s.ReadAssistant(ctx, rpc.KnowledgeBasesPrefix+id); err != nil {
+			return err
+		}
+	}
+
+	// Front ends resend their files with a mere thanks, which needs no parsing unless they are to be kept.
+	isKept := req.GetStore() || req.GetConversationId() != ""
+	reply, hasFiles := answering.CourtesyReply(req.GetQuestion()), slices.ContainsFunc(req.GetAttachments(), isRequired)
+	if reply != "" && !hasFiles && !isKept {
+		req.Attachments = nil
+	}
+
+	attached, err := s.takeAttachments(ctx, req, send)
+	if err != nil {
+		return err
+	}
+	if reply != "" && len(assistants) > 0 && len(attached.Files) == 0 {
 		return s.sendCourtesy(ctx, req, reply, send)
 	}
 
@@ -75,10 +95,16 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 		defer done()
 
 		ctx = fair.WithTenant(ctx, caller.FromContext(ctx).Principal.Tenant) // for the queue of the server's LLM
-		return s.answer(ctx, llm, req, assistants, run, send)
+		return s.answer(
+			ctx,
+			llm,
+			&answering.Job{Request: req, Assistants: assistants, Attachments: attached},
+			run,
+			send,
+		)
 	}
 	if req.GetBackground() {
-		return s.respondInBackground(ctx, req, backgroundTime(llm), send, respond)
+		return s.respondInBackground(ctx, req, attached.Files, backgroundTime(llm), send, respond)
 	}
 	return respond(ctx, nil, send)
 }

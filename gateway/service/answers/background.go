@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -35,6 +36,7 @@ type respondFunc func(ctx context.Context, run *backgroundRun, send func(*v1.Ask
 func (s answers) respondInBackground(
 	ctx context.Context,
 	req *v1.AskRequest,
+	files []*attachment.File,
 	limit time.Duration,
 	send func(*v1.AskResponse) error,
 	respond respondFunc,
@@ -52,7 +54,7 @@ func (s answers) respondInBackground(
 	// release could not stop the answer.
 	var question savedQuestion
 	if s.Allows(kb.FeatureBackgroundAnswers) {
-		question, err = conversations(s).addQuestion(detached, req, true)
+		question, err = conversations(s).addQuestion(detached, req, files, true)
 		if err != nil {
 			question.replacement.rollBack(detached)
 			return err
@@ -118,8 +120,9 @@ type backgroundRun struct {
 
 // partialAnswer is the beginning of an answer.
 type partialAnswer struct {
-	answer  *v1.GetAnswerResponse
-	sources map[string]int64
+	answer    *v1.GetAnswerResponse
+	sources   map[string]int64
+	isPrivate bool
 }
 
 // send passes a message to the caller while there is one.
@@ -139,7 +142,7 @@ func (r *backgroundRun) deliveryErr() error {
 }
 
 // noteProgress records the statements that have been written so far.
-func (r *backgroundRun) noteProgress(whole *v1.GetAnswerResponse, sources map[string]int64) {
+func (r *backgroundRun) noteProgress(whole *v1.GetAnswerResponse, sources map[string]int64, isPrivate bool) {
 	if r == nil {
 		return
 	}
@@ -150,7 +153,7 @@ func (r *backgroundRun) noteProgress(whole *v1.GetAnswerResponse, sources map[st
 		Statements: slices.Clone(whole.GetStatements()),
 		CreateTime: whole.GetCreateTime(),
 	}
-	r.progress.Store(&partialAnswer{answer: answer, sources: sources})
+	r.progress.Store(&partialAnswer{answer: answer, sources: sources, isPrivate: isPrivate})
 }
 
 // discardProgress makes way for the whole answer. It waits for a save that has begun.
@@ -168,7 +171,9 @@ func (r *backgroundRun) saveProgress(ctx context.Context) {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	if p := r.progress.Swap(nil); p != nil {
-		r.conversations.saveAnswer(ctx, r.question, p.answer, p.sources)
+		question := r.question
+		question.isPrivate = p.isPrivate
+		r.conversations.saveAnswer(ctx, question, p.answer, p.sources)
 	}
 }
 

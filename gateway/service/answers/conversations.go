@@ -230,7 +230,7 @@ func (s conversations) GetConversation(
 	if len(turns) == 0 {
 		return nil, conversationNotFound()
 	}
-	return &v1.GetConversationResponse{Turns: turns}, nil
+	return &v1.GetConversationResponse{Turns: turns}, s.showAttachments(ctx, keys, turns...)
 }
 
 // readTurns returns the turns that have not expired, with the answers that the caller may still read. For each turn

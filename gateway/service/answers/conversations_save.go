@@ -3,11 +3,13 @@ package answers
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -21,6 +23,9 @@ type savedQuestion struct {
 	turn      chathistory.Turn // "" if nothing was saved
 	retention time.Duration
 	earlier   []storedTurn // the turns that the LLM reads before it
+
+	earlierKeys []chathistory.Turn // of all turns before it
+	isPrivate   bool               // see [storedTurn.Private]
 
 	replacement *pendingReplacement // nil unless it replaces turns
 }
@@ -69,6 +74,7 @@ func (s conversations) checkConversationID(ctx context.Context, req *v1.AskReque
 func (s conversations) saveQuestion(
 	ctx context.Context,
 	req *v1.AskRequest,
+	files []*attachment.File,
 	run *backgroundRun,
 ) (out savedQuestion, err error) {
 	switch {
@@ -77,14 +83,17 @@ func (s conversations) saveQuestion(
 	case run != nil:
 		out = run.question
 	default:
-		if out, err = s.addQuestion(ctx, req, false); err != nil {
+		if out, err = s.addQuestion(ctx, req, files, false); err != nil {
 			return out, err
 		}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	out.earlier, err = s.readEarlierTurns(ctx, req, out.turn)
+	if out.earlierKeys, err = s.listEarlierTurns(ctx, req, out.turn); err != nil {
+		return out, err
+	}
+	out.earlier, err = s.readEarlierTurns(ctx, out.earlierKeys)
 	return out, err
 }
 
@@ -92,6 +101,7 @@ func (s conversations) saveQuestion(
 func (s conversations) addQuestion(
 	ctx context.Context,
 	req *v1.AskRequest,
+	files []*attachment.File,
 	inProgress bool,
 ) (out savedQuestion, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
@@ -117,6 +127,7 @@ func (s conversations) addQuestion(
 	out.turn, err = s.history(ctx).AddQuestion(ctx, owner, chathistory.NewQuestion{
 		ConversationID: req.GetConversationId(),
 		Text:           req.GetQuestion(),
+		Attachments:    files,
 		Retention:      out.retention,
 		Replaces:       req.GetReplaceTurnId(),
 		InProgress:     inProgress,
@@ -141,13 +152,12 @@ func (s conversations) addQuestion(
 	return out, err
 }
 
-// readEarlierTurns returns the latest turns before the current one as the LLM reads them. Each names all sources of its
-// answer, so that an answer which repeats it is erased and hidden with them too.
-func (s conversations) readEarlierTurns(
+// listEarlierTurns returns the turns before the current one.
+func (s conversations) listEarlierTurns(
 	ctx context.Context,
 	req *v1.AskRequest,
 	current chathistory.Turn,
-) ([]storedTurn, error) {
+) ([]chathistory.Turn, error) {
 	owner, _ := s.historyOwner(ctx)
 	keys, err := s.history(ctx).Turns(ctx, owner, req.GetConversationId())
 	if err != nil {
@@ -159,7 +169,12 @@ func (s conversations) readEarlierTurns(
 	if at := slices.IndexFunc(keys, isCurrent); at >= 0 {
 		keys = keys[:at]
 	}
+	return keys, nil
+}
 
+// readEarlierTurns returns the latest of some turns as the LLM reads them. Each names all sources of its
+// answer, so that an answer which repeats it is erased and hidden with them too.
+func (s conversations) readEarlierTurns(ctx context.Context, keys []chathistory.Turn) ([]storedTurn, error) {
 	turns, stored, err := s.readTurns(ctx, keys[max(0, len(keys)-storedTurns):])
 	if err != nil {
 		return nil, err
@@ -168,10 +183,15 @@ func (s conversations) readEarlierTurns(
 	earlier := make([]storedTurn, len(turns))
 	for i, t := range turns {
 		earlier[i] = newTurn(t.GetQuestion())
+		earlier[i].Private = stored[i].Private
 		for _, statement := range t.GetAnswer().GetStatements() {
 			earlier[i].add(statement)
 		}
-		earlier[i].dependOn(stored[i].Versions)
+
+		// Only answers with known sources are saved, and an empty map is not stored.
+		sources := make(map[string]int64)
+		maps.Copy(sources, stored[i].Versions)
+		earlier[i].dependOn(sources)
 	}
 	return earlier, answers(s).dropOutdatedAnswers(ctx, earlier, nil)
 }
@@ -203,7 +223,7 @@ func (s conversations) putAnswer(
 	whole *v1.GetAnswerResponse,
 	sources map[string]int64,
 ) error {
-	answer, data, err := encodeWhole(whole, sources)
+	answer, data, err := encodeWhole(whole, sources, q.isPrivate)
 	if err != nil || len(data) > maxSavedAnswerBytes {
 		return err
 	}

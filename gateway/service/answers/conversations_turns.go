@@ -1,6 +1,7 @@
 package answers
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -91,6 +92,13 @@ func (s conversations) WatchTurn(
 		}
 		if turn == nil {
 			return conversationNotFound()
+		}
+		if !turn.GetInProgress() {
+			owner, _ := s.historyOwner(ctx)
+			keys, err := s.history(ctx).Turns(ctx, owner, req.GetConversationId())
+			if err = cmp.Or(err, s.showAttachments(ctx, keys, turn)); err != nil {
+				return err
+			}
 		}
 
 		err = client.Send(func() error { return stream.Send(&v1.WatchTurnResponse{Turn: turn}) })

@@ -23,7 +23,7 @@ func (s answers) sendCourtesy(
 	if err != nil {
 		return err
 	}
-	saved, err := conversations(s).saveQuestion(ctx, req, nil)
+	saved, err := conversations(s).saveQuestion(ctx, req, nil, nil)
 	if err != nil {
 		saved.replacement.rollBack(ctx)
 		return err

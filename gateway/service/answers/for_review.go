@@ -64,7 +64,7 @@ func (s sourceReader) MayRead(ctx context.Context, r *answerlog.Record) (bool, e
 // ReadPassage implements [service.SourceReader].
 func (s sourceReader) ReadPassage(ctx context.Context, p answerlog.Passage) (_ *v1.Hit, changed bool, _ error) {
 	if p.Document == "" {
-		return &v1.Hit{DisplayName: p.Name, Text: p.Text}, false, nil
+		return &v1.Hit{DisplayName: p.Name, Text: p.Text, Page: p.Page}, false, nil
 	}
 
 	ctx = asViewer(ctx)

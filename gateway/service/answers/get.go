@@ -14,9 +14,10 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func citesOnlyDocuments(s *v1.AnswerStatement) bool {
+// citesOnlyFiles reports whether a statement cites documents or attachments, and no count or calculation.
+func citesOnlyFiles(s *v1.AnswerStatement) bool {
 	return !s.GetUncited() && !slices.ContainsFunc(s.GetCitations(), func(c *v1.Citation) bool {
-		return c.GetDocument() == ""
+		return c.GetDocument() == "" && c.GetAttachment() == ""
 	})
 }
 
@@ -46,6 +47,7 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 				Time:         h.GetTime(),
 				SourceUrl:    h.GetSourceUrl(),
 				Verified:     h.GetVerified(),
+				Attachment:   h.GetAttachment(),
 			}
 		}
 	}
@@ -54,7 +56,7 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 
 // encodeWhole returns a turn whose answer is the message whole, and the stored form of that turn. It reduces the hits
 // of whole to the cited places.
-func encodeWhole(whole *v1.GetAnswerResponse, sources map[string]int64) (storedTurn, string, error) {
+func encodeWhole(whole *v1.GetAnswerResponse, sources map[string]int64, isPrivate bool) (storedTurn, string, error) {
 	read := passagesOf(whole.GetFound().GetHits())
 	whole.Found = citedPlaces(whole)
 	message, err := protojson.Marshal(whole)
@@ -68,6 +70,7 @@ func encodeWhole(whole *v1.GetAnswerResponse, sources map[string]int64) (storedT
 		Versions:  sources,
 		Asked:     whole.GetCreateTime().AsTime(),
 		Read:      read,
+		Private:   isPrivate,
 	}
 	data, err := json.Marshal(turn)
 	if len(data) > maxSavedAnswerBytes { // its user needs only the answer
@@ -88,7 +91,7 @@ func (s answers) storeWhole(
 	if sources == nil {
 		return
 	}
-	turn, data, err := encodeWhole(whole, sources)
+	turn, data, err := encodeWhole(whole, sources, false) // follow-ups do not read this form
 	if err == nil {
 		key := s.conversationKeys(ctx, req.GetAsUser(), id)[0]
 		turn.Answer = data
@@ -123,6 +126,9 @@ func (s answers) GetAnswer(ctx context.Context, req *v1.GetAnswerRequest) (*v1.G
 func (s answers) DeleteAnswer(ctx context.Context, req *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error) {
 	_, key, err := s.readConversation(ctx, req.GetAsUser(), req.GetAnswerId())
 	if err != nil {
+		return nil, err
+	}
+	if err := s.attachments(ctx).Erase(ctx, key); err != nil {
 		return nil, err
 	}
 	if err := s.texts(ctx).Delete(ctx, key); err != nil {

@@ -43,6 +43,8 @@ func (s answers) chooseLog(ctx context.Context, req *v1.AskRequest) v1.AnswerLog
 	return min(settings.GetAnswerLog(), cmp.Or(req.GetAnnouncedLog(), settings.GetAnswerLog()))
 }
 
+// passagesOf returns the passages of an answer for its reviewers. They get no text of an attachment but what the answer
+// itself quotes.
 func passagesOf(hits []*v1.Hit) (out []answerlog.Passage) {
 	for _, h := range hits[:min(len(hits), answerlog.MaxPassages)] {
 		p := answerlog.Passage{
@@ -52,7 +54,10 @@ func passagesOf(hits []*v1.Hit) (out []answerlog.Passage) {
 			End:      h.GetEnd(),
 			Page:     h.GetPage(),
 		}
-		if p.Document == "" {
+		switch {
+		case h.GetAttachment() != "":
+			p.Name, p.Text = "Attachment", "The text of an attachment is private."
+		case p.Document == "":
 			p.Name, p.Text = h.GetDisplayName(), clip.Bytes(h.GetText(), calculationBytes)
 		}
 		out = append(out, p)
@@ -130,6 +135,9 @@ func (a *answerStream) logAnswer(ctx context.Context, record answerlog.Record, r
 		ids, record.Audience = all, answerlog.TenantAdmins
 	}
 
+	if a.turn.Private {
+		record.Answer, record.Passages = nil, nil
+	}
 	if a.log != v1.AnswerLog_ANSWER_LOG_NAMED {
 		record.User = ""
 	}

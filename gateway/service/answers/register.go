@@ -31,6 +31,8 @@ type Config struct {
 	AnswersAtOnce int
 	OnConsumption storeapi.ConsumptionFunc
 	Conversations service.Conversations
+
+	ParseAttachment AttachmentParser
 	// Lifetime ends when the server stops serving, and with it the answers that have outlived their callers.
 	Lifetime context.Context
 }

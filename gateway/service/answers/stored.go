@@ -47,7 +47,14 @@ type storedTurn struct {
 	Passages []answering.Citation `json:"passages,omitempty"`
 	// Read has all passages that the LLM was given, for the reviewers of a turn that its user shares.
 	Read []answerlog.Passage `json:"read,omitempty"`
+
+	// Attachments has the keys of the stored answers whose files follow-ups read: its own, and those of dropped turns.
+	Attachments []string `json:"attachments,omitempty"`
+	// Private means that the answer may quote an attachment, so reviewers get it only if its user shares it.
+	Private bool `json:"private,omitempty"`
 }
+
+func (t storedTurn) isPrivate() bool { return t.Private }
 
 func newTurn(question string) storedTurn {
 	return storedTurn{
@@ -66,25 +73,29 @@ func (t *storedTurn) add(s *v1.AnswerStatement) {
 		}
 	}
 
-	if !citesOnlyDocuments(s) || len(t.Answer) >= storedTextBytes {
+	if !citesOnlyFiles(s) || len(t.Answer) >= storedTextBytes {
 		return
 	}
 	t.Answer = clip.Bytes(t.Answer+s.GetText(), storedTextBytes)
 	for _, c := range s.GetCitations() {
-		t.Cited[c.GetDocument()] = c.GetVersion()
+		if c.GetDocument() != "" {
+			t.Cited[c.GetDocument()] = c.GetVersion()
+		}
 	}
 }
 
-// dependOn makes the answer follow its sources. If it has none, or they are unknown, it is dropped.
+// dependOn makes the answer follow its sources. If they are unknown, or it has none and no attachment, it is dropped.
 func (t *storedTurn) dependOn(sources map[string]int64) {
-	if t.Answer == "" || len(sources) == 0 {
+	if t.Answer == "" || sources == nil || len(sources) == 0 && !t.Private {
 		t.dropAnswer()
 		return
 	}
 	t.Documents, t.Versions = slices.Sorted(maps.Keys(sources)), sources
 }
 
-func (t *storedTurn) dropAnswer() { *t = storedTurn{Question: t.Question} }
+func (t *storedTurn) dropAnswer() {
+	*t = storedTurn{Question: t.Question, Attachments: t.Attachments, Private: t.Private}
+}
 
 // conversationKeys returns the key of an answer's conversation, and then those that earlier releases used. A key binds the
 // id to its caller, so that nobody else can continue the conversation. It starts with the user, so that their
@@ -192,9 +203,15 @@ func (s answers) storeConversation(
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	key := s.conversationKeys(ctx, req.GetAsUser(), id)[0]
+
+	// The oldest turn that stays takes over the files of those that go.
+	first := max(0, len(turns)-storedTurns)
+	inherited := attachmentKeysOf(turns[:first+1])
+	turns = slices.Clone(turns[first:])
+	turns[0].Attachments = inherited
+
 	var last storedTurn // the new one, if it cites anything
-	turns = slices.Clone(turns[max(0, len(turns)-storedTurns):])
-	if n := len(turns) - 1; n >= 0 && len(turns[n].Documents) > 0 && turns[n].AnswerKey == "" {
+	if n := len(turns) - 1; turns[n].Answer != "" && turns[n].AnswerKey == "" {
 		last, turns[n].AnswerKey = turns[n], key
 	}
 	for i, t := range turns {
@@ -206,7 +223,7 @@ func (s answers) storeConversation(
 	if err == nil {
 		err = s.cfg.Conversations.PutEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key, data, conversationTTL)
 	}
-	if err == nil && len(last.Documents) > 0 {
+	if err == nil && last.Answer != "" {
 		err = s.storeAnswer(ctx, key, last, req.GetAsUser())
 	}
 	if err != nil {

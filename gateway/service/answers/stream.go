@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/answering"
+	"granary.dev/granary/internal/domain/attachment"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -21,6 +22,9 @@ type answerStream struct {
 	saved   savedQuestion
 	history []storedTurn
 
+	ownFiles []*attachment.File     // of this question
+	attached *answering.Attachments // also those of earlier turns
+
 	id      string           // of a stored answer
 	sources map[string]int64 // see [sourcesOf]
 	turn    storedTurn
@@ -29,7 +33,7 @@ type answerStream struct {
 
 // open saves the question, and loads the turns before it.
 func (a *answerStream) open(ctx context.Context) (err error) {
-	if a.saved, err = conversations(a.answers).saveQuestion(ctx, a.req, a.run); err != nil {
+	if a.saved, err = conversations(a.answers).saveQuestion(ctx, a.req, a.ownFiles, a.run); err != nil {
 		return err
 	}
 	if a.history, err = a.answers.loadConversation(ctx, a.req); err != nil {
@@ -89,7 +93,7 @@ func (a *answerStream) Found(found *v1.SearchResponse, queries []string) error {
 func (a *answerStream) Statement(s *v1.AnswerStatement) error {
 	a.turn.add(s)
 	a.whole.Statements = append(a.whole.Statements, s)
-	a.run.noteProgress(a.whole, a.sources)
+	a.run.noteProgress(a.whole, a.sources, a.turn.Private)
 	return a.send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: s}})
 }
 
@@ -99,8 +103,24 @@ func (a *answerStream) store(ctx context.Context, end *v1.AnswerEnd) {
 	a.whole.End = end
 	a.turn.dependOn(a.sources)
 
-	if a.req.GetStore() && a.answers.storeConversation(ctx, a.req, a.id, append(a.history, a.turn)) {
-		a.answers.storeWhole(ctx, a.req, a.id, a.whole, a.sources)
+	if a.req.GetStore() {
+		a.storeForFollowUps(ctx)
 	}
 	conversations(a.answers).saveAnswer(ctx, a.saved, a.whole, a.sources)
+}
+
+// storeForFollowUps stores what previous_answer_id and GetAnswer need.
+func (a *answerStream) storeForFollowUps(ctx context.Context) {
+	key := a.answers.conversationKeys(ctx, a.req.GetAsUser(), a.id)[0]
+	if len(a.ownFiles) > 0 {
+		a.turn.Attachments = []string{key}
+	}
+	if !a.answers.storeConversation(ctx, a.req, a.id, append(a.history, a.turn)) {
+		return
+	}
+
+	if len(a.ownFiles) > 0 {
+		a.answers.storeAttachments(ctx, key, a.ownFiles)
+	}
+	a.answers.storeWhole(ctx, a.req, a.id, a.whole, a.sources)
 }

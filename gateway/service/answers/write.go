@@ -2,6 +2,7 @@ package answers
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"granary.dev/granary/gateway/answering"
@@ -15,11 +16,11 @@ import (
 func (s answers) answer(
 	ctx context.Context,
 	llm chosenLLM,
-	req *v1.AskRequest,
-	assistants answering.Assistants,
+	job *answering.Job,
 	run *backgroundRun,
 	send func(*v1.AskResponse) error,
 ) error {
+	req := job.Request
 	if req.Research == nil && req.GetRetrieval() != nil {
 		req.Research = req.GetRetrieval().Research
 	}
@@ -40,13 +41,7 @@ func (s answers) answer(
 	}
 
 	began := time.Now()
-	job := &answering.Job{
-		Request:    req,
-		Assistants: assistants,
-		Backend:    toolAPI{s.base, req.GetAsUser()},
-		LLM:        llm.LLM,
-		Used:       used,
-	}
+	job.Backend, job.LLM, job.Used = toolAPI{s.base, req.GetAsUser()}, llm.LLM, used
 	end, err := s.write(ctx, job, run, send)
 	s.chargeTokens(ctx, llm, used)
 	if err != nil {
@@ -72,11 +67,25 @@ func (s answers) write(
 		send:    send,
 		log:     req.GetAnnouncedLog(),
 		turn:    newTurn(req.GetQuestion()),
+
+		ownFiles: job.Attachments.Files,
+		attached: &job.Attachments,
 	}
 	defer func() { stream.saved.replacement.rollBack(ctx) }()
 	if err := stream.open(ctx); err != nil {
 		return nil, err
 	}
+
+	release, err := stream.recallAttachments(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	// An earlier answer may quote a file that is gone by now.
+	hasFiles := len(job.Attachments.Files)+len(job.Attachments.Gaps) > 0
+	stream.turn.Private = hasFiles || slices.ContainsFunc(stream.history, storedTurn.isPrivate)
+	stream.saved.isPrivate = stream.turn.Private
 
 	req.History, job.Cited = earlierTurns(stream.history)
 	job.Listener = stream

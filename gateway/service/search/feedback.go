@@ -131,6 +131,13 @@ func (s qualities) GetSharedAnswer(
 		return nil, err
 	}
 
+	// The headings of an attachment are part of its text.
+	for _, h := range answer.GetFound().GetHits() {
+		if h.GetAttachment() != "" {
+			h.Headings = nil
+		}
+	}
+
 	// The rest stays private: derived queries repeat earlier questions, and found lists the user's knowledge bases.
 	return &v1.GetSharedAnswerResponse{
 		Statements: answer.GetStatements(),

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
@@ -41,19 +42,47 @@ func (b *base) exportChatHistory(ctx context.Context, user string) ([]*v1.Stored
 		if err != nil {
 			return nil, err
 		}
+		files, err := b.exportAttachments(ctx, chathistory.Keys(c.Turns)...)
+		if err != nil {
+			return nil, err
+		}
 		if len(turns) > 0 {
-			out = append(out, &v1.StoredConversation{Turns: turns, Title: title})
+			out = append(out, &v1.StoredConversation{Turns: turns, Title: title, Attachments: files})
 		}
 	}
 	return out, nil
 }
 
-// eraseChatHistory erases a user's saved conversations and logged answers, and returns their number.
+// exportAttachments returns the text of the files of the questions with these keys.
+func (b *base) exportAttachments(ctx context.Context, questions ...string) (out []*v1.Attachment, _ error) {
+	store := b.chatHistory(ctx).Attachments()
+	found, err := store.Find(ctx, questions...)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, question := range questions {
+		files, err := store.Read(ctx, found[question])
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			out = append(out, &v1.Attachment{Name: f.Name, Text: f.Text()})
+		}
+	}
+	return out, nil
+}
+
+// eraseChatHistory erases a user's saved conversations and logged answers, and returns their number. It also erases the
+// attachments of their stored answers.
 func (b *base) eraseChatHistory(ctx context.Context, user string) (int, error) {
 	if b.cfg.Conversations == nil {
 		return 0, nil
 	}
 
+	if err := b.chatHistory(ctx).Attachments().Erase(ctx, service.ConversationPrefix(user)); err != nil {
+		return 0, err
+	}
 	saved, err := b.chatHistory(ctx).EraseUser(ctx, kb.UserTarget(user))
 	if err != nil {
 		return 0, err

@@ -326,6 +326,9 @@ func (s erasures) readConversations(ctx context.Context, user string) (out []*v1
 			return nil, err
 		}
 		conversation := &v1.StoredConversation{}
+		if conversation.Attachments, err = s.exportAttachments(ctx, key); err != nil {
+			return nil, err
+		}
 		for _, t := range turns {
 			conversation.Turns = append(conversation.Turns, &v1.Turn{Question: t.Question})
 		}

@@ -20,7 +20,19 @@ func (s tenants) GetTenant(ctx context.Context, req *v1.GetTenantRequest) (*v1.G
 // GetUsage implements the service.
 func (s tenants) GetUsage(ctx context.Context, req *v1.GetUsageRequest) (*v1.GetUsageResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: req}}, "")
-	return &v1.GetUsageResponse{Usage: reply.GetUsage()}, rpc.Check(reply.GetUsage(), err)
+	if err := rpc.Check(reply.GetUsage(), err); err != nil {
+		return nil, err
+	}
+
+	usage := &v1.Usage{Quotas: reply.GetUsage().GetQuotas()}
+	if s.cfg.Conversations != nil {
+		attached, err := s.chatHistory(ctx).Attachments().Usage(ctx, "")
+		if err != nil { // the quotas are still of use while the store is unavailable
+			s.Log.WarnContext(ctx, "failed to measure the attachments", "error", err)
+		}
+		usage.AttachmentBytes = attached.Bytes
+	}
+	return &v1.GetUsageResponse{Usage: usage}, nil
 }
 
 // UpdateTenantConfig implements the service.

@@ -1,0 +1,195 @@
+package answering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/gateway/answering/prompts"
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/gateway/passages"
+	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/attachment"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// To compare a contract with a policy, the LLM needs each clause in the same prompt as the rules that concern it. So
+// attachments are read in parts, and the text of each part finds its own passages in the knowledge base.
+
+// Attachments are the files of a conversation.
+type Attachments struct {
+	Files []*attachment.File // those of the latest question first
+	Gaps  []string           // about files that were left out
+}
+
+// Add adds the files that are not there yet.
+func (a *Attachments) Add(files ...*attachment.File) {
+	for _, f := range files {
+		if !slices.ContainsFunc(a.Files, func(known *attachment.File) bool { return known.ID == f.ID }) {
+			a.Files = append(a.Files, f)
+		}
+	}
+}
+
+// Searches by the text of attachments.
+const (
+	maxContentSearches        = 24 // for one context
+	maxContentSearchesPerPart = 8
+	hitsPerContentSearch      = 3
+	// contentQueryBytes can be generous, because a search keeps only the rarest words.
+	contentQueryBytes = 4 << 10
+)
+
+// leadingHits is how many passages of the knowledge base precede a part's attachments. They remain if the prompt has to
+// be shortened.
+const leadingHits = 2
+
+// outlineBytes is how much of the attachments the LLM gets to write queries.
+const outlineBytes = 1500
+
+// outline returns the name and the beginning of each file.
+func (a Attachments) outline() string {
+	var lines []string
+	for _, f := range a.Files {
+		line, maxBytes := f.Name+":", outlineBytes/len(a.Files)
+		for i := 0; i < len(f.Chunks) && len(line) < maxBytes; i++ {
+			line += " " + strings.Join(strings.Fields(f.Chunks[i].Text), " ")
+		}
+		lines = append(lines, clip.Bytes(line, maxBytes))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// gaps returns what the files lack before any is chosen for a prompt.
+func (a Attachments) gaps() []string {
+	gaps := slices.Clone(a.Gaps)
+	for _, f := range a.Files {
+		if len(f.Warnings) > 0 {
+			gaps = append(gaps, fmt.Sprintf("About the attachment %q: %s.", f.Name, strings.Join(f.Warnings, "; ")))
+		}
+	}
+	return gaps
+}
+
+// attach rebuilds a context from the attachments, and from as many of its passages as fit beside each part of them.
+func (j *Job) attach(ctx context.Context, c *Context, plan prompts.Plan) error {
+	named, ranked := c.Hits[:c.Required], c.Hits[c.Required:]
+	c.clear()
+
+	q := j.promptFor(c)
+	chosen := chooseReading(j.Attachments.Files, readingOptions{
+		room:     j.LLM.Room(q),
+		queries:  c.Queries,
+		page:     evidence.PageOf(q.Text, plan.Intent),
+		isLookup: plan.IsLookup && c.earlier == nil && j.allowsSecondSearch(c),
+	})
+	c.Gaps = append(c.Gaps, chosen.gaps...)
+	c.isLookup = chosen.isLookup
+
+	lacksNamed := false
+	for _, part := range chosen.parts {
+		related, err := j.searchContent(ctx, c, part, maxContentSearches/len(chosen.parts))
+		if err != nil {
+			return err
+		}
+
+		others := j.besideAttachments(c, named, ranked, related)
+		lead := min(leadingHits, len(others), len(passages.FirstBytes(others, j.LLM.Room(q)/smallShare)))
+		hits := slices.Concat(others[:lead], part, others[lead:])
+		hits = hits[:max(lead+len(part), j.LLM.Fit(withPassages(q, hits)))]
+		lacksNamed = lacksNamed || len(hits)-len(part) < len(named)
+
+		c.Required = len(c.Hits) + lead + len(part)
+		c.Hits = append(c.Hits, hits...)
+		c.partEnds = append(c.partEnds, len(c.Hits))
+	}
+
+	if lacksNamed {
+		c.Gaps = append(c.Gaps, "Beside the attachments, there was room for only a part of the named documents.")
+	}
+	return nil
+}
+
+// clear empties a context. The conclusions of research go too, because they cite the hits by position.
+func (c *Context) clear() {
+	c.Hits, c.Conclusions = nil, ""
+	c.Required, c.Optional = 0, 0
+}
+
+// besideAttachments orders the passages of the knowledge base for one part, the most important first. The words of a
+// question such as "Is this allowed?" find little, so the hits of the attachments get two of every three places.
+func (j *Job) besideAttachments(c *Context, named, ranked, related []*v1.Hit) []*v1.Hit {
+	out := slices.Clone(named)
+	take := func(from *[]*v1.Hit) {
+		at := slices.IndexFunc(*from, func(h *v1.Hit) bool { return evidence.IndexOf(out, h) < 0 })
+		if at < 0 {
+			*from = nil
+			return
+		}
+		out, *from = append(out, (*from)[at]), (*from)[at+1:]
+	}
+
+	for len(ranked)+len(related) > 0 {
+		take(&ranked)
+		take(&related)
+		take(&related)
+	}
+
+	if !c.mayExpand() {
+		limited := limitHits(out[len(named):], int(settingsOf(c.search).GetTopN()), j.maxPerDocument(c.search))
+		out = out[:len(named)+len(limited)]
+	}
+	return out
+}
+
+// searchContent returns the passages of the knowledge base that resemble some text, with the best hit of each stretch
+// of it first. Its queries are the user's file, so the context does not list them.
+func (j *Job) searchContent(ctx context.Context, c *Context, part []*v1.Hit, searches int) ([]*v1.Hit, error) {
+	searches = min(searches, maxContentSearchesPerPart, len(part))
+
+	var queries []string
+	for i := range searches {
+		if query := contentQuery(part[i*len(part)/searches : (i+1)*len(part)/searches]); query != "" {
+			queries = append(queries, query)
+		}
+	}
+	results, err := j.searchAll(ctx, c.search, queries)
+
+	var related []*v1.Hit
+	for rank := range hitsPerContentSearch {
+		for _, found := range results {
+			if rank < len(found.GetHits()) {
+				related = append(related, found.GetHits()[rank])
+			}
+		}
+	}
+	return passages.WithoutNeighbours(related), err
+}
+
+// contentQuery returns only the words of some passages, because quotes and signs in a query are operators.
+func contentQuery(hits []*v1.Hit) string {
+	var words []string
+	for _, h := range hits {
+		text := strings.Join(append(slices.Clone(h.GetHeadings()), h.GetText()), " ")
+		words = append(words, wordsOf(clip.Bytes(text, contentQueryBytes/len(hits)))...)
+	}
+	return clip.Bytes(strings.Join(words, " "), contentQueryBytes)
+}
+
+// wordsOf returns the words of a text in lower case.
+func wordsOf(text string) []string {
+	isSeparator := func(r rune) bool { return !unicode.In(r, unicode.Letter, unicode.Mark, unicode.Number) }
+	return strings.FieldsFunc(strings.ToLower(text), isSeparator)
+}
+
+// promptBytesOf estimates the room that some passages take in a prompt.
+func promptBytesOf(hits ...*v1.Hit) (bytes int) {
+	const header = 64 // the mark, the number and the page
+	for _, h := range hits {
+		bytes += header + len(tools.Title(h)) + len(h.GetText())
+	}
+	return bytes
+}
