@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -18,6 +19,8 @@ type Answer struct {
 	Hits       []*granaryv1.Hit          // the passages that the LLM was given
 	Statements []*Statement
 	End        *granaryv1.AnswerEnd // the outcome; nil until the answer is complete
+
+	attachments []*granaryv1.Attachment // for follow-ups
 }
 
 // Statement is a sentence, table or code block of an answer, in Markdown.
@@ -41,6 +44,7 @@ func History(earlier ...*Answer) func(*granaryv1.AskRequest) {
 	return func(r *granaryv1.AskRequest) {
 		for _, a := range earlier[max(0, len(earlier)-maxTurns):] {
 			r.History = append(r.History, &granaryv1.Turn{Question: a.Question, Answer: a.Text()})
+			r.Attachments = append(r.Attachments, a.attachments...)
 		}
 	}
 }
@@ -76,7 +80,7 @@ func (k *KB) AskStream(
 	return answer, func(yield func(*Statement, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		*answer = Answer{Question: question}
+		*answer = Answer{Question: question, attachments: forFollowUps(request)}
 		var rest error
 		err := retry(ctx, func() error {
 			stream, err := granaryv1connect.NewAskServiceClient(k.client.conn).Ask(ctx, request)
@@ -84,12 +88,17 @@ func (k *KB) AskStream(
 				return err
 			}
 			defer func() { _ = stream.Close() }()
-			first, err := stream.Receive()
+			receive := func() (*granaryv1.AskResponse, error) {
+				m, err := stream.Receive()
+				return m, cmp.Or(err, CheckAttachments(request, m))
+			}
+
+			first, err := receive()
 			if err != nil {
 				return err
 			}
 			answer.addContext(first)
-			rest = answer.read(stream.Receive, yield)
+			rest = answer.read(receive, yield)
 			cancel() // or Close would wait for an abandoned answer
 			return nil
 		})

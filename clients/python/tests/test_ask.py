@@ -1,5 +1,7 @@
 import asyncio
+import tempfile
 import unittest
+from pathlib import Path
 
 from granary_client import errors, v1
 
@@ -40,6 +42,15 @@ class Ask(unittest.TestCase):
                 return stream.answer.text
 
         self.assertEqual(asyncio.run(first_statement()), "It lasts twelve weeks. ")
+
+    def test_l11_a_follow_up_keeps_the_attachment(self) -> None:
+        with granary() as client, tempfile.TemporaryDirectory() as folder:
+            contract = Path(folder, "contract.txt")
+            contract.write_text("Parental leave lasts twelve weeks.")
+            kb = client.create_kb("attach-python")
+            first = kb.ask("How long is it?", attachments=[contract])
+            for answer in (first, kb.ask("And abroad?", history=[first])):
+                self.assertEqual([hit.citation for hit in answer.sources], ["contract.txt"])
 
     def test_k8_a_statement_has_the_time_of_its_sentence(self) -> None:
         subtitles = (

@@ -59,6 +59,9 @@ export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "knowledg
 /** The maximum length of AskRequest.history. */
 const maxTurns = 200;
 
+/** The files of each answer's question, which follow-ups send again. They would bloat an answer's JSON. */
+const attachmentsOf = new WeakMap<object, NonNullable<Request["attachments"]>>();
+
 /** An answer that is being written. Iterating sends the question, and leaving the loop cancels the answer. */
 export class AnswerStream implements AsyncIterable<Statement> {
   /** What has arrived so far. */
@@ -71,18 +74,21 @@ export class AnswerStream implements AsyncIterable<Statement> {
     question: string,
     options: AskOptions,
   ) {
-    const { history = [], also, topN, retrieval, signal, ...rest } = options;
+    const { history = [], attachments = [], also, topN, retrieval, signal, ...rest } = options;
+    const earlierFiles = history.slice(-maxTurns).flatMap((turn) => attachmentsOf.get(turn) ?? []);
     const request = {
       repeatFound: true,
       ...rest,
       ...(also ? { knowledgeBases: [{ knowledgeBase }, ...targetsOf(also)] } : { knowledgeBase }),
       question,
+      attachments: [...earlierFiles.map((file) => ({ ...file, bestEffort: true })), ...attachments],
       history: history
         .slice(-maxTurns)
         .map((turn) => ({ question: turn.question, answer: "answer" in turn ? turn.answer : turn.text })),
       retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
     };
     this.answer = { question, text: "", statements: [], sources: [], hits: [], steps: [] };
+    attachmentsOf.set(this.answer, attachments);
     // Progress keeps the stream alive while a slow model reads.
     this.statements = this.receive({ ...request, progress: true }, signal);
   }
@@ -105,6 +111,10 @@ export class AnswerStream implements AsyncIterable<Statement> {
         if (item.case === "found") {
           // A second search adds some.
           this.answer.hits.push(...item.value.hits.slice(this.answer.hits.length).map(hitOf));
+          const hasFiles = request.attachments?.some(({ bestEffort }) => !bestEffort);
+          if (hasFiles && !this.answer.hits.some(({ attachment }) => attachment)) {
+            throw new GranaryError("the server is too old for attachments; upgrade it");
+          }
         } else if (item.case === "step") {
           this.answer.steps.push(item.value);
         } else if (item.case === "end") {

@@ -36,6 +36,15 @@ test("answers cite hits and continue conversations", async () => {
   await assert.rejects(kb.ask("When?", { signal: AbortSignal.abort() }));
 });
 
+test("L11: a follow-up keeps the attachment", async () => {
+  const kb = await new Granary().createKb("attach-typescript");
+  const content = new TextEncoder().encode("Parental leave lasts twelve weeks.");
+  const first = await kb.ask("How long is it?", { attachments: [{ name: "contract.txt", content }] });
+  for (const answer of [first, await kb.ask("And abroad?", { history: [first] })]) {
+    assert.equal(answer.sources[0].citation, "contract.txt");
+  }
+});
+
 test("K8: a statement has the time of its sentence", async () => {
   const subtitles = [
     "WEBVTT",

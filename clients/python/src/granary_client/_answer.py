@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from os import PathLike
+from pathlib import Path
 
 from . import v1
 
@@ -41,6 +43,8 @@ class Answer:
     """The outcome, truncation and token usage. None until the answer is complete."""
     steps: list[v1.ResearchStep] = field(default_factory=list)
     """The tool calls, with ``research=True``."""
+    attachments: list[v1.Attachment] = field(default_factory=list, repr=False)
+    """The files of the question, which follow-ups send again."""
 
     @property
     def text(self) -> str:
@@ -61,6 +65,24 @@ def turns(history: History) -> list[v1.Turn]:
     """Converts the latest turns for a request."""
     pairs = ((turn.question, turn.text) if isinstance(turn, Answer) else turn for turn in history[-_MAX_TURNS:])
     return [pair if isinstance(pair, v1.Turn) else v1.Turn(question=pair[0], answer=pair[1]) for pair in pairs]
+
+
+Attachments = Sequence[str | PathLike[str] | v1.Attachment]
+"""The files of a question: paths, or attachments with their content."""
+
+
+def files(attachments: Attachments, history: History) -> list[v1.Attachment]:
+    """Returns the files of the earlier answers and of the question, for a request."""
+    if isinstance(attachments, str):  # it would pass for a sequence of paths
+        attachments = [attachments]
+
+    answers = [turn for turn in history[-_MAX_TURNS:] if isinstance(turn, Answer)]
+    earlier = [replace(file, best_effort=True) for answer in answers for file in answer.attachments]
+    return earlier + [file if isinstance(file, v1.Attachment) else _read(Path(file)) for file in attachments]
+
+
+def _read(path: Path) -> v1.Attachment:
+    return v1.Attachment(name=path.name, content=path.read_bytes())
 
 
 def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:

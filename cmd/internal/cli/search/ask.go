@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/internal/citemarks"
@@ -39,6 +40,7 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027'
   granary ask handbook "who leads the team that owns billing?" --research
+  granary ask handbook "does this contract fit our policy?" --attach contract.pdf
   granary ask handbook,tickets:0.5 "why does the VPN drop?"
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: cmdutil.MinArgs("KB", "QUESTION"),
@@ -53,6 +55,8 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 		"instructions for the style of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false,
 		"no effect: the LLM is called whenever the search has results")
+	attach := cmd.Flags().StringArray("attach", nil,
+		"attach a `file` to the question without storing it, or - for stdin (repeatable)")
 	addVectorFlag(cmd.Flags(), &req.Vector)
 	research := cmd.Flags().Bool("research", false,
 		"let the LLM search and read in several steps (default: the setting retrieval.research)")
@@ -60,6 +64,9 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 	set := cmdutil.AddSettings(cmd, "retrieval.", cmdutil.ExpandContextSetting, cmdutil.SecondSearchSetting)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
+			return err
+		}
+		if req.Attachments, err = readAttachments(*attach, cmd.InOrStdin()); err != nil {
 			return err
 		}
 		req.Question = strings.Join(args[1:], " ")
@@ -108,6 +115,9 @@ func ask(
 	err = cmdutil.ReceiveAll(stream, func(m *granaryv1.AskResponse) error {
 		if !isProgress(m) {
 			watchdog.Reset(wait)
+		}
+		if err := client.CheckAttachments(req, m); err != nil {
+			return err
 		}
 		return show(m)
 	})

@@ -248,7 +248,7 @@ func hitName(h *granaryv1.Hit) string {
 
 // hitLocation describes the location of a hit in its document.
 func hitLocation(h *granaryv1.Hit) []string {
-	if h.GetDocument() == "" { // a count has no document; its first line states the result
+	if h.GetDocument() == "" && h.GetAttachment() == "" { // a count has no document; its first line states the result
 		first, _, _ := strings.Cut(h.GetText(), "\n")
 		return []string{output.OneLine(first)}
 	}
@@ -261,6 +261,10 @@ func hitLocation(h *granaryv1.Hit) []string {
 	if h.GetPage() > 0 {
 		parts = append(parts, fmt.Sprintf("page %d", h.GetPage()))
 	}
+	if h.GetAttachment() != "" {
+		return append(parts, "attachment")
+	}
+
 	parts = append(parts, mediaOf(h)...)
 	if t := h.GetDocumentTime(); t != nil {
 		parts = append(parts, t.AsTime().Format(time.DateOnly))

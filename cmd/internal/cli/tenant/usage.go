@@ -82,7 +82,12 @@ drift.`,
 
 // showUsage prints one line for each limit.
 func showUsage(o *output.Printer, res proto.Message, u *granaryv1.Usage, err error) error {
-	return o.Show(res, err, func() { printQuotas(o, u.GetQuotas()) })
+	return o.Show(res, err, func() {
+		printQuotas(o, u.GetQuotas())
+		if u.GetAttachmentBytes() > 0 {
+			o.Notef("note: attachments take %s of the remaining storage bytes", o.Size(u.GetAttachmentBytes()))
+		}
+	})
 }
 
 func printQuotas(o *output.Printer, quotas []*granaryv1.Quota) {

@@ -11,7 +11,7 @@ import time
 from .. import _protocol as protocol
 from .. import v1
 from .._access import end_user
-from .._answer import SILENCE, Answer, History, Statement, extend, turns
+from .._answer import SILENCE, Answer, Attachments, History, Statement, extend, files, turns
 from .._search import KnowledgeBases, settings, targets
 from ..errors import GranaryError, Unavailable
 from .services import Services
@@ -21,7 +21,7 @@ class AnswerStream:
     """An answer that is being written. Iterating sends the question and yields each statement."""
 
     def __init__(self, api: Services, request: v1.AskRequest) -> None:
-        self.answer = Answer(request.question)
+        self.answer = Answer(request.question, attachments=[a for a in request.attachments if not a.best_effort])
         """What has arrived so far."""
         self._statements = _receive(api, request, self.answer)
 
@@ -70,6 +70,7 @@ class Asking:
         question: str,
         *,
         history: History = (),
+        attachments: Attachments = (),
         also: KnowledgeBases = (),
         filter: str = "",
         vector: Sequence[float] = (),
@@ -86,6 +87,7 @@ class Asking:
         """Answers a question from the knowledge base, with citations, and waits for the whole answer.
 
         ``history`` makes the question a follow-up, and ``style`` sets the answer's length or tone.
+        ``attachments`` are files that the LLM reads beside the knowledge base. The server does not store them.
         ``instructions`` replace those of the knowledge base's assistant.
         ``also`` adds other knowledge bases, as ids or as a mapping from ids to weights.
         ``research`` lets the LLM search and read in several steps; by default the knowledge base's setting decides.
@@ -94,6 +96,7 @@ class Asking:
         stream = self.ask_stream(
             question,
             history=history,
+            attachments=attachments,
             also=also,
             filter=filter,
             vector=list(vector),
@@ -117,6 +120,7 @@ class Asking:
         question: str,
         *,
         history: History = (),
+        attachments: Attachments = (),
         also: KnowledgeBases = (),
         filter: str = "",
         vector: Sequence[float] = (),
@@ -136,6 +140,7 @@ class Asking:
             knowledge_bases=targets([self.id]) + targets(also) if also else [],
             question=question,
             history=turns(history),
+            attachments=files(attachments, history),
             filter=filter,
             vector=list(vector),
             style=style,

@@ -13,7 +13,7 @@ import { ChatLog } from "./ChatLog";
 import { CitationPane, citedDocument, noCitation } from "./CitationPane";
 import { Composer } from "./Composer";
 import "./chat.css";
-import { type Conversation, conversationOf } from "./conversation";
+import { type Conversation, conversationOf, type Extras } from "./conversation";
 import { NoModel } from "./NoModel";
 
 export default function Chat({ kb }: { kb: string }): ReactNode {
@@ -45,7 +45,8 @@ function Dialogue({
   conversation: Conversation;
 }): ReactNode {
   const [research, setResearch] = useState(config?.retrieval?.research ?? false);
-  const ask = (question: string): void => void conversation.ask(question, () => ({ knowledgeBase: kb, research }));
+  const ask = (question: string, extras?: Extras): void =>
+    void conversation.ask(question, () => ({ knowledgeBase: kb, research }), extras);
   const turns = useValue(conversation.turns);
   const [address, go] = useUrlParams();
   const cited = citedDocument(address, kb);

@@ -1,13 +1,13 @@
 import { type ReactNode, useEffect, useRef } from "react";
 import { ChatTurn } from "./ChatTurn";
+import type { Extras } from "./conversation";
 import type { Turn } from "./turn";
 
 interface Props {
   /** The knowledge base of a chat that has only one, or "". */
   kb: string;
   turns: Turn[];
-  /** `replaced` is the id of the turn from which on the conversation is discarded. */
-  onAsk(question: string, replaced?: number): void;
+  onAsk(question: string, extras: Extras): void;
   editable?: boolean;
   /** Shown while there are no turns. */
   children: ReactNode;
@@ -23,7 +23,7 @@ export function ChatLog({ kb, turns, onAsk, editable, children }: Props): ReactN
 
   function replace(turn: Turn, question: string): void {
     log.current?.focus(); // the control that has the focus goes away with its turn
-    onAsk(question, turn.replaces ?? turn.id);
+    onAsk(question, { replaced: turn.replaces ?? turn.id, files: turn.files });
   }
 
   return (
@@ -35,7 +35,7 @@ export function ChatLog({ kb, turns, onAsk, editable, children }: Props): ReactN
           key={turn.id}
           kb={kb}
           turn={turn}
-          onRetry={() => onAsk(turn.question, turn.replaces)}
+          onRetry={() => onAsk(turn.question, { replaced: turn.replaces, files: turn.files })}
           editing={
             editable
               ? { laterTurns: turns.length - 1 - i, onReplace: (question) => replace(turn, question) }

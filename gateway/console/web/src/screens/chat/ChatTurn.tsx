@@ -11,9 +11,10 @@ import type { TimeRange } from "../../text/time";
 import { CopyButton } from "../../ui/Copyable";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
+import { AttachedFiles } from "./AttachedFiles";
 import { citationOf } from "./CitationPane";
 import { type Editing, Question } from "./Question";
-import { Sources } from "./Sources";
+import { revealAttached, Sources } from "./Sources";
 import { TurnFeedback } from "./TurnFeedback";
 import { caveatOf, type Turn } from "./turn";
 
@@ -35,6 +36,7 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
   return (
     <Stack component="article" aria-label={question} gap="sm">
       <Question text={question} editing={editing} />
+      <AttachedFiles names={turn.fileNames ?? []} />
       {turn.steps.length > 0 && <Steps turn={turn} />}
       {statements.length > 0 && <Statements turn={turn} />}
       {!!end?.refusal && <Refusal text={end.refusal} />}
@@ -70,16 +72,17 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
               Regenerate
             </Button>
           )}
-          <TurnFeedback kb={kb} turn={turn} cited={cited[0]} />
+          <TurnFeedback kb={kb} turn={turn} cited={cited.find(({ attachment }) => !attachment)} />
         </Group>
       )}
     </Stack>
   );
 }
 
-function progressOf({ queuePosition, hits, reopened, hasSearched, statements }: Turn): string {
+function progressOf({ queuePosition, hits, reopened, hasSearched, statements, files }: Turn): string {
   if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
   if (statements.length > 0) return "Writing the answer";
+  if (files?.length) return "Reading your files";
   return hasSearched || hits.length || reopened ? "Reading the sources" : "Searching";
 }
 
@@ -105,9 +108,10 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
   useLayoutEffect(() => {
     function cite(position: number, number: number, time?: TimeRange): Node {
       const hit = hits[position - 1] as Hit;
-      if (!hit.document) return element("span", { className: "citation", title: nameOf(hit) }, String(number));
+      if (!hit.document && !hit.attachment)
+        return element("span", { className: "citation", title: nameOf(hit) }, String(number));
       const ariaLabel = `Citation ${number}: ${nameOf(hit)}`;
-      const onclick = (): void => go(citationOf(hit, time));
+      const onclick = (): void => (hit.attachment ? revealAttached(box.current, number) : go(citationOf(hit, time)));
       return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
     }
     box.current?.replaceChildren(renderAnswer(statements, cite, serverUrl));

@@ -1,6 +1,9 @@
-import { Button, Group } from "@mantine/core";
-import { type ReactNode, useState } from "react";
+import { Button, Group, Text } from "@mantine/core";
+import { type ClipboardEvent, type DragEvent, type ReactNode, useRef, useState } from "react";
 import { excessOf } from "../../text/question";
+import { AttachedFiles } from "./AttachedFiles";
+import { withFiles } from "./attachments";
+import type { Extras } from "./conversation";
 import { useDraft } from "./draft";
 import { LogNotice } from "./LogNotice";
 import { QuestionField } from "./QuestionField";
@@ -11,12 +14,14 @@ interface Props {
   placeholder: string;
   initialText?: string;
   /** Without it, Enter searches. */
-  onAsk?(question: string): void;
+  onAsk?(question: string, extras: Extras): void;
   onSearch?(query: string): void;
   streaming: boolean;
   onStop(): void;
   onRestart?(): void;
 }
+
+const noFiles = withFiles([], []);
 
 /**
  * The box below a conversation. A search leaves its text there, so that it can be refined or asked. Text that is too
@@ -30,6 +35,31 @@ export function Composer(props: Props): ReactNode {
   const excess = excessOf(question);
   const canSend = question !== "" && excess === 0;
 
+  const [{ files, problem }, setChosen] = useState(noFiles);
+  const picker = useRef<HTMLInputElement>(null);
+  const attachButton = useRef<HTMLButtonElement>(null);
+
+  function attach(added: FileList | null): void {
+    setChosen(withFiles(files, [...(added ?? [])]));
+    if (picker.current) picker.current.value = ""; // or the same file could not be chosen again
+  }
+
+  function remove(index: number): void {
+    setChosen({ files: files.filter((_, i) => i !== index), problem: "" });
+    attachButton.current?.focus();
+  }
+
+  function drag(event: DragEvent): void {
+    if (!onAsk || !event.dataTransfer.types.includes("Files")) return;
+    event.preventDefault();
+    if (event.type === "drop") attach(event.dataTransfer.files);
+  }
+
+  function paste({ clipboardData }: ClipboardEvent): void {
+    // Office programs put a picture of the copied text beside it.
+    if (onAsk && !clipboardData.types.includes("text/plain")) attach(clipboardData.files);
+  }
+
   function search(): void {
     if (canSend) onSearch?.(question);
   }
@@ -39,13 +69,20 @@ export function Composer(props: Props): ReactNode {
     if (!onAsk) {
       search();
     } else if (canSend) {
-      onAsk(question);
+      onAsk(question, { files });
+      setChosen(noFiles);
       setText("");
     }
   }
 
   return (
-    <form className="chat-composer" onSubmit={send}>
+    <form className="chat-composer" onSubmit={send} onDragOver={drag} onDrop={drag} onPaste={paste}>
+      <AttachedFiles names={files.map(({ name }) => name)} onRemove={remove} />
+      {problem && (
+        <Text role="alert" size="sm" c="var(--mantine-color-error)" w="100%" className="written">
+          {problem}
+        </Text>
+      )}
       <QuestionField
         aria-label="Question"
         placeholder={placeholder}
@@ -54,6 +91,19 @@ export function Composer(props: Props): ReactNode {
         onText={setText}
         onSend={send}
       />
+      {onAsk && (
+        <>
+          <input ref={picker} type="file" multiple hidden onChange={({ target }) => attach(target.files)} />
+          <Button
+            ref={attachButton}
+            variant="default"
+            title="Ask about a file. It is not added to a knowledge base."
+            onClick={() => picker.current?.click()}
+          >
+            Attach
+          </Button>
+        </>
+      )}
       {children}
       <Group gap="xs" ml="auto" wrap="nowrap">
         {(streaming || onRestart) && (

@@ -17,7 +17,7 @@ type SomeHits = [Hit, ...Hit[]];
 export function byDocument(hits: Hit[]): SomeHits[] {
   const groups = new Map<string | Hit, SomeHits>();
   for (const hit of hits) {
-    const key = hit.document || hit;
+    const key = hit.document || hit.attachment || hit;
     const earlier = groups.get(key);
     groups.set(key, earlier ? [...earlier, hit] : [hit]);
   }
@@ -63,8 +63,9 @@ export function Sources({ hits, title, timeOf }: Props): ReactNode {
       {byDocument(hits).map((group) => {
         const [first] = group;
         const number = hits.indexOf(first) + 1;
-        if (!first.document) return <Calculation key={number} hit={first} number={number} />;
+        if (!first.document && !first.attachment) return <Calculation key={number} hit={first} number={number} />;
 
+        const Item = first.attachment ? AttachedPassage : CitedPassage;
         return (
           <Paper key={number} px="sm" py={6} bg="transparent">
             <Text size="sm" fw={600} className="written">
@@ -72,9 +73,9 @@ export function Sources({ hits, title, timeOf }: Props): ReactNode {
               {titleOf(first)}
               {first.verified && <Verified />}
             </Text>
-            <DocumentFacts hit={first} />
+            <DocumentFacts hit={first} place={first.attachment && "Your attachment"} />
             {group.map((hit) => (
-              <CitedPassage key={hits.indexOf(hit)} hit={hit} number={hits.indexOf(hit) + 1} time={timeOf(hit)} />
+              <Item key={hits.indexOf(hit)} hit={hit} number={hits.indexOf(hit) + 1} time={timeOf(hit)} />
             ))}
           </Paper>
         );
@@ -96,6 +97,29 @@ function Calculation({ hit, number }: { hit: Hit; number: number }): ReactNode {
       <Passage hit={{ ...hit, text }} />
     </details>
   );
+}
+
+/** The server keeps only the text of an attachment, so its passages open in place. */
+function AttachedPassage({ hit, number }: { hit: Hit; number: number }): ReactNode {
+  return (
+    <details data-citation={number}>
+      <summary className="chat-source">
+        <span className="citation">{number}</span>
+        <span>{locationOf(hit) || openingOf(hit) || "Show the passage"}</span>
+      </summary>
+      <Passage hit={hit.text ? hit : { ...hit, text: "This passage is not available." }} />
+    </details>
+  );
+}
+
+/** Opens the passage of an attachment that has this number in the turn around an element. */
+export function revealAttached(within: Element | null, number: number): void {
+  const passage = within?.closest("article")?.querySelector<HTMLDetailsElement>(`[data-citation="${number}"]`);
+  if (!passage) return;
+
+  passage.open = true;
+  passage.querySelector("summary")?.focus();
+  passage.scrollIntoView({ block: "nearest" });
 }
 
 function CitedPassage({ hit, number, time }: { hit: Hit; number: number; time?: TimeRange }): ReactNode {

@@ -123,6 +123,15 @@ interface DialogProps {
   onClose(): void;
 }
 
+function sharingNote({ hits, saved }: Turn): string {
+  const sentences = ["Only editors who may read all of its sources see it."];
+  if (hits.some(({ attachment }) => attachment)) {
+    sentences.push("They get the names of your attachments and what the answer says of them, but not the files.");
+  }
+  if (saved) sentences.push("Deleting the conversation takes it back.");
+  return sentences.join(" ");
+}
+
 function ReasonDialog({ recipient, turn, change, onSend, onClose }: DialogProps): ReactNode {
   const [kb, setKb] = useState(recipient);
   const [kind, setKind] = useState("");
@@ -167,7 +176,7 @@ function ReasonDialog({ recipient, turn, change, onSend, onClose }: DialogProps)
       {(turn.saved || turn.answerToken) && (
         <Checkbox
           label="Share this answer"
-          description={`Only editors who may read all of its sources see it. ${turn.saved ? "Deleting the conversation takes it back." : ""}`}
+          description={sharingNote(turn)}
           checked={shares}
           onChange={(event) => setShares(event.target.checked)}
         />

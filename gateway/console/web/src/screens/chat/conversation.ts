@@ -3,6 +3,7 @@ import { api } from "../../api/calls";
 import { session } from "../../api/session";
 import { Value } from "../../api/value";
 import { answerText, timeZone } from "../../text/answer";
+import { attachmentsOf } from "./attachments";
 import { keepUntilAnswered } from "./draft";
 import { announcedLog } from "./LogNotice";
 import { type AskRequest, fromSaved, RunningTurn, type Turn } from "./turn";
@@ -15,6 +16,13 @@ export interface AskOptions {
   conversationId?: string;
   research?: boolean;
   steps?: boolean;
+}
+
+/** What goes with the text of a question. */
+export interface Extras {
+  /** The id of the turn from which on the conversation is discarded. */
+  replaced?: number;
+  files?: File[];
 }
 
 const historyTurns = 20;
@@ -46,7 +54,7 @@ export class Conversation {
   async ask(
     question: string,
     getOptions: (signal: AbortSignal) => AskOptions | Promise<AskOptions>,
-    replaced?: number,
+    { replaced, files = [] }: Extras = {},
   ): Promise<void> {
     this.stop();
     const kept = [...this.turns.get()];
@@ -60,7 +68,9 @@ export class Conversation {
       .slice(-historyTurns)
       .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
 
-    const turn: Turn = { id: ++this.lastId, question, steps: [], hits: [], statements: [], streaming: true };
+    const turn: Turn = { id: ++this.lastId, question, files, steps: [], hits: [], statements: [], streaming: true };
+    // The server keeps the files of a replaced turn.
+    turn.fileNames = files.length > 0 ? files.map(({ name }) => name) : discarded[0]?.fileNames;
     const previous = kept.at(-1);
     if (previous?.error && previous.question === question) turn.firstAttemptId = firstSavedId(previous);
     this.turns.set([...earlier, turn]);
@@ -69,7 +79,9 @@ export class Conversation {
     const getRequest = async (signal: AbortSignal): Promise<AskRequest> => {
       const options = await getOptions(signal);
       const memory = options.conversationId ? { background: true, replaceTurnId } : { history };
-      return { ...options, ...memory, ...review, question, wait: true, timeZone: timeZone() };
+      const unsaved = earlier.filter(({ saved }) => !saved).flatMap((each) => each.files ?? []);
+      const attachments = await attachmentsOf(files, unsaved);
+      return { ...options, ...memory, ...review, question, attachments, wait: true, timeZone: timeZone() };
     };
     const restorable = discarded.filter((each) => each.saved || !isFailure(each));
     await keepUntilAnswered(
@@ -93,6 +105,7 @@ export class Conversation {
       saved.push({
         ...fromSaved(turn),
         id: ++this.lastId,
+        fileNames: [...new Set([...(failed?.fileNames ?? []), ...turn.attachmentNames])],
         steps: [],
         saved: { conversationId, turnId: turn.turnId },
         firstAttemptId: failed && firstSavedId(failed),

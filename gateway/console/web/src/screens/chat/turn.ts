@@ -18,6 +18,9 @@ import { citedHits } from "../../text/answer";
 export interface Turn {
   id: number;
   question: string;
+  /** The attachments, if the question was asked on this page. */
+  files?: File[];
+  fileNames?: string[];
   /** Where the server has saved the turn, if it has. */
   saved?: { conversationId: string; turnId: string };
   /** The saved turn that first asked this question, failed, and is not shown. */
@@ -114,7 +117,8 @@ export class RunningTurn {
     const updates = { progress: true, repeatFound: true };
     const messages = api(AskService).ask({ ...request, ...updates }, { signal: this.connection.signal });
     for await (const { item, queries, queuePosition, turnId, answerToken } of messages) {
-      if (this.awaitsId) {
+      // Progress precedes the id while the server parses attachments.
+      if (this.awaitsId && queries.length === 0) {
         this.awaitsId = false;
         if (turnId) this.update({ saved: { conversationId, turnId } });
         void invalidate(ConversationService.method.listConversations);

@@ -18,7 +18,7 @@ import { ChatLog } from "../chat/ChatLog";
 import { CitationPane, citedDocument, noCitation } from "../chat/CitationPane";
 import { Composer } from "../chat/Composer";
 import "../chat/chat.css";
-import { type AskOptions, conversationOf, newConversationId } from "../chat/conversation";
+import { type AskOptions, conversationOf, type Extras, newConversationId } from "../chat/conversation";
 import { History } from "./History";
 import "./home.css";
 import { KbChooser, useKbChoice } from "./KbChooser";
@@ -119,7 +119,7 @@ function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase
   // Turns from an earlier visit stay hidden until the server has confirmed that they may still be read.
   const isLoading = opened.isLoading && !streaming;
 
-  function ask(question: string, replaced?: number): void {
+  function ask(question: string, { replaced, files }: Extras = {}): void {
     const conversationId = saves ? id || newConversationId() : "";
     // A follow-up alone may not say what it is about.
     const previous = replaced ? turns[turns.findIndex((turn) => turn.id === replaced) - 1] : turns.at(-1);
@@ -132,7 +132,7 @@ function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase
     });
 
     void conversationOf(conversationId || UNSAVED)
-      .ask(question, getOptions, replaced)
+      .ask(question, getOptions, { replaced, files })
       .then(() => {
         // If the session has expired, a new conversation was never saved, and the next sign-in must not return to it.
         if (!id && !session.get().tenant) navigate("/home", { replace: true });
