@@ -53,6 +53,39 @@ func readAWS(folder string) (*set, error) {
 	return s, nil
 }
 
+// readLargeAWS hides the pages of [readAWS] among all pages of their guides and a sample of the other guides, which
+// makes about 100,000 chunks.
+func readLargeAWS(folder string) (*set, error) {
+	const otherPages = 11_000
+
+	s, err := readAWS(folder)
+	if err != nil {
+		return nil, err
+	}
+	guides := make(map[string]bool)
+	for _, d := range s.documents {
+		guides[filepath.Dir(d.file)] = true
+	}
+
+	pages, err := filepath.Glob(filepath.Join(folder, "documents", "*", "doc_source", "*.md"))
+	if err != nil {
+		return nil, err
+	}
+	var others []string
+	for _, page := range pages {
+		if guides[filepath.Dir(page)] {
+			s.addFile(page)
+		} else if isShortPage(page) {
+			others = append(others, page)
+		}
+	}
+
+	for _, page := range sampling.Spread(others, otherPages) {
+		s.addFile(page)
+	}
+	return s, nil
+}
+
 func isShortPage(path string) bool {
 	const maxBytes = 30_000
 

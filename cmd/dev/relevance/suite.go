@@ -65,6 +65,7 @@ var suite = []suiteSet{
 	{"qmsum-committee", tuningHalf, qmSumSource, qmSum("Committee", "test", "val")},
 	{"xquad-ru", tuningHalf, xQuADSource, xQuAD("ru")},
 
+	{"aws-large", reportingHalf, awsSource, readLargeAWS},
 	{"contractnli", reportingHalf, legalBenchSource, legalBench("contractnli")},
 	{"cosqa", reportingHalf, coSQASource, readCoSQA},
 	{"covid-faq-en", reportingHalf, covidSource, covidFAQ("en", "faq_covidbert.csv")},
