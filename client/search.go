@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -48,6 +49,22 @@ func Page(offset, size int32) func(*granaryv1.SearchRequest) {
 // Fields is an edit function that requests only some fields of each hit, such as "title" and "metadata.price".
 func Fields(names ...string) func(*granaryv1.SearchRequest) {
 	return func(r *granaryv1.SearchRequest) { r.Fields = append(r.Fields, names...) }
+}
+
+// PopularityField is an edit function that ranks similar matches by a numeric field, such as "sales".
+func PopularityField(field string) func(*granaryv1.SearchRequest) {
+	return func(r *granaryv1.SearchRequest) {
+		r.Retrieval = cmp.Or(r.GetRetrieval(), &granaryv1.RetrievalConfig{})
+		r.Retrieval.PopularityField = &field
+	}
+}
+
+// GroupBy is an edit function that requests one hit for each value of a field, such as "product_id".
+func GroupBy(field string) func(*granaryv1.SearchRequest) {
+	return func(r *granaryv1.SearchRequest) {
+		r.Retrieval = cmp.Or(r.GetRetrieval(), &granaryv1.RetrievalConfig{})
+		r.Retrieval.GroupBy = &field
+	}
 }
 
 // SortBy is an edit function that requests a results page in the order of fields such as "metadata.price desc".

@@ -141,12 +141,15 @@ func suggest(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	browse(g, c, m, func(_ context.Context, b *retrieval.Browser) (*nodev1.KnowledgeBaseReply, error) {
-		out, err := b.Suggest(m.GetSuggest(), filter)
-		return &nodev1.KnowledgeBaseReply{
-			Revision: out.GetRevision(),
-			Result:   &nodev1.KnowledgeBaseReply_Suggestions{Suggestions: out},
-		}, err
+
+	awaitSettings(g, c, func(config settings.Effective) {
+		browse(g, c, m, func(ctx context.Context, b *retrieval.Browser) (*nodev1.KnowledgeBaseReply, error) {
+			out, err := b.Suggest(ctx, m.GetSuggest(), filter, &config)
+			return &nodev1.KnowledgeBaseReply{
+				Revision: out.GetRevision(),
+				Result:   &nodev1.KnowledgeBaseReply_Suggestions{Suggestions: out},
+			}, err
+		})
 	})
 }
 
@@ -173,13 +176,17 @@ func listFacets(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 
-	// The synonyms may be a default of the tenant.
+	awaitSettings(g, c, func(config settings.Effective) { count(config.Synonyms) })
+}
+
+// awaitSettings waits for the defaults of the tenant, and passes on the settings of an existing knowledge base.
+func awaitSettings(g *kbGrain, c grain.Call, then func(settings.Effective)) {
 	if !g.requireExists(c) {
 		return
 	}
 	g.ensureWork().settings.whenLoaded(grain.OrReply(c, func() {
 		if g.requireExists(c) {
-			count(g.ensureWork().settings.effective(settings.Config{}).Synonyms)
+			then(g.ensureWork().settings.effective(settings.Config{}))
 		}
 	}))
 }

@@ -78,6 +78,39 @@ func reviewHiddenFields(k *kb.KB, d decision) (decision, error) {
 	return d, nil
 }
 
+// reviewRankingFields warns if an update makes the order or the groups depend on a hidden field. Its author sees all
+// fields, and would not notice that visitors get other results.
+func reviewRankingFields(k *kb.KB, d *decision) {
+	for _, e := range d.events {
+		updated, ok := e.(*kb.Updated)
+		if !ok {
+			continue
+		}
+
+		for _, key := range hiddenRankingFields(updated.Config) {
+			if !slices.Contains(hiddenRankingFields(k.Config()), key) {
+				d.warn(
+					"The field %s is hidden, so it neither ranks nor groups the hits of public keys and scoped tokens.",
+					key,
+				)
+			}
+		}
+	}
+}
+
+func hiddenRankingFields(c settings.Config) (keys []string) {
+	if field := c.Retrieval.PopularityField; field != nil {
+		key, _ := settings.ParsePopularityField(*field)
+		keys = append(keys, key)
+	}
+	if field := c.Retrieval.GroupBy; field != nil {
+		keys = append(keys, settings.MetadataKeyOf(*field))
+	}
+
+	hidden := settings.ParseHiddenFields(c.Fields.HiddenList())
+	return slices.DeleteFunc(keys, func(key string) bool { return key == "" || !hidden.Hides(key) })
+}
+
 // maxListedTextFields bounds granary.v1.RecordStatus.text_fields.
 const maxListedTextFields = 64
 

@@ -181,6 +181,7 @@ func (g *kbGrain) decideUpdate(m *nodev1.KnowledgeBaseCall) (decision, error) {
 			return decision{}, err
 		}
 	}
+	reviewRankingFields(g.kb, &d)
 	return reviewHiddenFields(g.kb, d)
 }
 

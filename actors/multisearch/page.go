@@ -70,7 +70,7 @@ func (r *run) closePage(out *granaryv1.SearchResponse, found int) {
 	}
 	out.Revision = token.Revisions[0]
 	for _, h := range out.GetHits() {
-		token.Seen = append(token.Seen, retrieval.HitKey(h.GetDocument(), int(h.GetChunk())))
+		token.Seen = append(token.Seen, retrieval.HitKey(h.GetDocument(), int(h.GetChunk()), h.GetGroup()))
 	}
 	switch {
 	case found <= r.size && found < maxHits:

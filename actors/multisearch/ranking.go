@@ -129,7 +129,7 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 			FirstStage:    (1 - share) * h.GetScore() / cmp.Or(h.GetParts().GetRecency(), 1),
 			DocumentBoost: h.documentBoost,
 			Lift:          h.GetParts().GetDocument(),
-			Weight:        share * cmp.Or(h.GetParts().GetWeight(), 1),
+			Weight:        share * cmp.Or(h.GetParts().GetWeight(), 1) * cmp.Or(h.GetParts().GetPopularity(), 1),
 		}
 		h.Score, h.documentBoost = blend.With(scores, i)
 		h.Parts.Recency = nil

@@ -98,10 +98,16 @@ func (m *member) matchesAllWords() bool {
 
 func (r *run) mergeTotals() *granaryv1.Total {
 	out := &granaryv1.Total{Estimate: slices.ContainsFunc(r.members, func(m *member) bool { return m.err != nil })}
+	var ungrouped int32
 	for _, m := range r.active() {
 		out.Count += m.total().GetCount()
 		out.Estimate = out.GetEstimate() || m.total().GetEstimate()
 		out.Matching = max(out.GetMatching(), m.total().GetMatching()) // the loosest
+		ungrouped += cmp.Or(m.total().GetUngroupedCount(), m.total().GetCount())
+	}
+
+	if slices.ContainsFunc(r.active(), func(m *member) bool { return m.total().GetUngroupedCount() > 0 }) {
+		out.UngroupedCount = ungrouped
 	}
 	return out
 }

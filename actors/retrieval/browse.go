@@ -64,20 +64,30 @@ func (b *Browser) read(f func(*search.View)) error {
 }
 
 // Suggest completes the query of a request. f replaces the request's filter.
-func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*granaryv1.SuggestResponse, error) {
-	out := &granaryv1.SuggestResponse{Revision: b.target.Revision}
+func (b *Browser) Suggest(
+	ctx context.Context,
+	r *granaryv1.SuggestRequest,
+	f *filter.Filter,
+	config *settings.Effective,
+) (*granaryv1.SuggestResponse, error) {
+	var found []search.Suggestion
+	var searchErr error
 	err := b.read(func(v *search.View) {
-		for _, s := range v.Suggest(r.GetQuery(), f, int(cmp.Or(r.GetLimit(), defaultSuggestions))) {
-			out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{
-				Text:        s.Text,
-				Kind:        granaryv1.SuggestionKind(s.Kind + 1),
-				Document:    wire.DocumentName(b.target.KB, s.DocumentID),
-				DisplayName: s.Name,
-				Chunk:       int32(s.Chunk),
-			})
-		}
+		limit := int(cmp.Or(r.GetLimit(), defaultSuggestions))
+		found, searchErr = v.SuggestPopular(ctx, r.GetQuery(), f, limit, popularityOf(config))
 	})
-	return out, err
+
+	out := &granaryv1.SuggestResponse{Revision: b.target.Revision}
+	for _, s := range found {
+		out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{
+			Text:        s.Text,
+			Kind:        granaryv1.SuggestionKind(s.Kind + 1),
+			Document:    wire.DocumentName(b.target.KB, s.DocumentID),
+			DisplayName: s.Name,
+			Chunk:       int32(s.Chunk),
+		})
+	}
+	return out, cmp.Or(err, searchErr)
 }
 
 // FacetsRequest is a validated request for facets.

@@ -77,6 +77,7 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 	if text := q.recencyText(); text != "" {
 		out.Plan += ", " + text
 	}
+	out.Plan += q.fieldRankingText()
 	for _, t := range p.Terms {
 		out.Terms = append(out.Terms, t.Word)
 	}

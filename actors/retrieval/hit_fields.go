@@ -47,6 +47,8 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, wanted hitParts) *granary
 		Origin:      d.Origin,
 		Restricted:  d.Rule != "" || len(d.FolderRules()) > 0 || d.InheritsRules(),
 		Verified:    d.IsVerified() && q.source.overlay == nil, // an earlier text may not have been
+		Group:       q.groupOf(d),
+		GroupSize:   int32(h.GroupSize),
 	}
 	if q.request.GetContextBytes() > 0 {
 		out.ChunkCount = int32(d.Live.Chunks)
@@ -78,6 +80,9 @@ func scorePartsProto(parts search.Parts) *granaryv1.ScoreParts {
 		Vector:    parts.Cosine,
 		HasVector: parts.HasVector,
 		Document:  parts.Document,
+	}
+	if parts.Popularity > 0 {
+		out.Popularity = new(parts.Popularity)
 	}
 	if parts.Boost > 0 {
 		out.Recency = new(parts.Boost)

@@ -3,6 +3,7 @@ package retrieval
 import (
 	"context"
 	"hash/fnv"
+	"path"
 	"slices"
 
 	"granary.dev/granary/actors/internal/wire"
@@ -173,8 +174,13 @@ func (q *Query) addPart(sq *search.Query) {
 // ordinalBits is the part of a [HitKey] that holds the chunk.
 const ordinalBits = 20
 
-// HitKey identifies a hit in a page token, by the resource name of its document and its chunk.
-func HitKey(document string, ordinal int) uint64 {
+// HitKey identifies a hit in a page token, by the resource name of its document and its chunk. The members of a
+// group share one key, because another may be the best by the time of the next page.
+func HitKey(document string, ordinal int, group string) uint64 {
+	if group != "" {
+		document, ordinal = path.Dir(document)+" "+group, 0
+	}
+
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(document)) // never fails
 	return h.Sum64()<<ordinalBits | uint64(ordinal)&(1<<ordinalBits-1)
@@ -192,7 +198,8 @@ func (q *Query) dropSeen(hits []search.Hit) []search.Hit {
 	}
 	q.seen = nil
 	hits = slices.DeleteFunc(hits, func(h search.Hit) bool {
-		key := HitKey(wire.DocumentName(q.target.KB, h.DocumentID), h.Ordinal)
+		group := q.groupOf(q.source.docs(h.DocumentID))
+		key := HitKey(wire.DocumentName(q.target.KB, h.DocumentID), h.Ordinal, group)
 		if seen[key] {
 			q.seen = append(q.seen, h)
 			return true

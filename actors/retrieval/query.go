@@ -181,11 +181,13 @@ func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) 
 		NoDocumentBoost: !q.target.Config.DocumentBoost,
 		Diversity:       q.target.Config.Diversity,
 		Candidates:      q.target.Config.Candidates,
+		Popularity:      popularityOf(&q.target.Config),
 
 		// The result.
 		TopN:           q.searchDepth(),
 		MinScore:       q.target.Config.MinScore,
 		MaxPerDocument: q.target.Config.MaxPerDocument,
+		GroupBy:        q.groupKey(),
 		Explain:        q.request.GetExplain(),
 	}
 	if q.target.Config.TypoTolerance {

@@ -119,6 +119,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	if t.Access.Hidden.Hides(q.target.Config.DateKey) {
 		q.target.Config.DateKey = ""
 	}
+	q.resolveRankingFields()
 	if q.Part != nil { // the cache key does not cover it, and the coordinator modifies the response
 		q.target.Results, q.counted = nil, q.Part.GetCharged()
 		q.fields = nil // a coordinator of an earlier release passes them on, and needs whole hits

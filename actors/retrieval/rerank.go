@@ -88,7 +88,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 			FirstStage:    (1 - weight) * h.Score / cmp.Or(h.Parts.Boost, 1),
 			DocumentBoost: h.DocumentBoost,
 			Lift:          h.Parts.Document,
-			Weight:        weight,
+			Weight:        weight * cmp.Or(h.Parts.Popularity, 1),
 		}
 		h.Score, h.DocumentBoost = blend.With(scores, i)
 	}

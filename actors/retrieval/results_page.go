@@ -65,9 +65,10 @@ func (q *Query) selectHits(ctx context.Context, res search.Result, boost search.
 // addPage adds the total and the facets of a results page to its response.
 func (q *Query) addPage(out *granaryv1.SearchResponse, page *search.Page) {
 	out.Total = &granaryv1.Total{
-		Count:    int32(page.Total),
-		Estimate: page.Estimate,
-		Matching: granaryv1.Matching(page.Matching),
+		Count:          int32(page.Total),
+		Estimate:       page.Estimate,
+		Matching:       granaryv1.Matching(page.Matching),
+		UngroupedCount: int32(page.Ungrouped),
 	}
 	out.NextPageToken = q.page.window.NextPageToken(page.Total)
 

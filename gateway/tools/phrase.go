@@ -57,6 +57,7 @@ func (s phraseSearch) request(base, pageToken string) *v1.SearchRequest {
 			Diversity:      new(0.0),
 			MinScore:       new(0.0),
 			MaxPerDocument: new(s.perDocument),
+			GroupBy:        new(""),
 			Rerank:         new(false),
 			TypoTolerance:  new(false),
 		},

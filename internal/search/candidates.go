@@ -12,11 +12,12 @@ type candidate struct {
 	near     neighbor
 	embedded bool // near is real, not an estimate
 
-	score    float64
-	boost    float64 // see [Parts.Boost]
-	promoted bool    // by a rule that overrides scores
-	sole     bool    // see [Hit.SoleMatch]
-	order    orderMatch
+	score      float64
+	boost      float64 // see [Parts.Boost]
+	popularity float64 // see [Parts.Popularity]
+	promoted   bool    // by a rule that overrides scores
+	sole       bool    // see [Hit.SoleMatch]
+	order      orderMatch
 
 	// The document boost.
 	implied       float64 // added to bm25 for the words that name its document, and for its length
@@ -72,6 +73,9 @@ func (col *collector) addKeywordMatches(ctx context.Context) (err error) {
 		if best, err = col.keywords.bestByWords(ctx); err != nil {
 			return err
 		}
+		if best, err = col.addByFields(ctx, best); err != nil {
+			return err
+		}
 		for _, s := range starts {
 			best = col.keywords.withCandidate(best, s.chunk)
 		}
@@ -99,6 +103,9 @@ func (col *collector) widen(ctx context.Context) (err error) {
 		return err
 	}
 	if err := col.refillCandidates(ctx); err != nil {
+		return err
+	}
+	if err := col.addNearGroups(ctx); err != nil {
 		return err
 	}
 

@@ -29,6 +29,8 @@
 //	candidates*   collector       candidates with both scores
 //	rank*         ranker          ordered hits
 //
+// Popularity and groups belong to the scope, because they affect both the candidates and their order.
+//
 // Storage (segment, build, merge, snapshot, load, shard*) knows none of these types.
 //
 // Invariants:

@@ -85,6 +85,19 @@ func (d documentSets) count() (n int) {
 	return n
 }
 
+// all yields the documents. The current one may be removed meanwhile.
+func (d documentSets) all(yield func(documentRef) bool) {
+	for seg, docs := range d {
+		for i, word := range docs {
+			for ; word != 0; word &= word - 1 {
+				if !yield(documentRef{seg, uint32(64*i + bits.TrailingZeros64(word))}) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func (d documentSets) clone() documentSets {
 	out := make(documentSets, len(d))
 	for i := range d {

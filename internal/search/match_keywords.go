@@ -68,7 +68,7 @@ const selectiveFilter = 8
 // bestByWords returns the best chunks by BM25. The fewer it asks for, the more postings are skipped.
 func (k *keywordSearch) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := k.query
-	isBoosted := q.Boost != nil || q.Decay != nil || q.IsAnswer != nil
+	isBoosted := q.Boost != nil || q.Decay != nil || q.IsAnswer != nil || k.ranksByFields()
 	anyMayRise := q.Mode != ModeKeyword || isBoosted || q.MaxPerDocument > 0 || q.AsYouType
 	if anyMayRise {
 		return k.words.best(ctx, k.allowed, q.Candidates)

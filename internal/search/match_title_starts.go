@@ -78,6 +78,14 @@ type titleStart struct {
 	meta  *docMeta
 }
 
+// compareTitleStarts puts the better match first.
+func compareTitleStarts(a, b titleStart) int {
+	if order := b.compare(a.orderMatch); order != 0 {
+		return order
+	}
+	return strings.Compare(a.meta.id, b.meta.id)
+}
+
 // findTitleStarts returns the first chunks of the best allowed documents whose titles start with the query: those
 // with its last word before those with a longer one, and then the shortest.
 func (x *exactMatcher) findTitleStarts(limit int) []titleStart {
@@ -85,13 +93,11 @@ func (x *exactMatcher) findTitleStarts(limit int) []titleStart {
 	if typed.key == "" {
 		return nil
 	}
+	if x.ranksByFields() {
+		return x.findTitleStartsByFields(&typed, limit, x.groups.of)
+	}
 
-	top := topk.New(limit, func(a, b titleStart) int {
-		if order := b.compare(a.orderMatch); order != 0 {
-			return order
-		}
-		return strings.Compare(a.meta.id, b.meta.id)
-	})
+	top := topk.New(limit, compareTitleStarts)
 	offer := func(seg int, titles []sortedTitle, grade orderGrade) {
 		s := &x.view.segs[seg]
 		for _, t := range x.shortestTitles(seg, titles, &typed, limit) {

@@ -82,13 +82,17 @@ type Query struct {
 	ExcludeAmong func() (ids []string, ok bool)
 	Corpus       *Corpus // statistics shared with other indexes; nil: those of the view
 
+	Popularity Popularity
+	GroupBy    string // a metadata key: the documents that share a value get one hit; "": none
+
 	AsYouType        bool   // the last word of Text also matches the words that start with it
 	LanguageDetected bool   // Language is a guess, which says nothing about the documents
 	Uncorrected      string // Text as it was typed; "": typos are not tolerated
 
 	keepStopWords bool
-	exhaustive    bool       // the matches are counted, so expansion may not skip those that could not rank high
-	expanded      *expansion // of the results page that this search ranks; may be nil
+	exhaustive    bool             // the matches are counted, so expansion may not skip those that could not rank high
+	expanded      *expansion       // of the results page that this search ranks; may be nil
+	popularity    *popularityScale // likewise
 }
 
 func (q *Query) wordOptions() analysis.QueryOptions {
@@ -162,6 +166,7 @@ type Hit struct {
 	Page       int // 1-based, 0 when the format has none
 	Score      float64
 	Parts      Parts
+	GroupSize  int    `json:"-"` // on a grouped results page: the matches of its group
 	SoleMatch  bool   `json:"-"` // stays first: it has the query as its title, or is the only document with its word
 	chunk      uint32 // numbered within the view
 
@@ -171,14 +176,15 @@ type Hit struct {
 
 // Parts are the components of a hit's score.
 type Parts struct {
-	BM25      float64        // raw, k1 1.2, b 0.75
-	Keyword   float64        // BM25 / Σ(idf·(k1+1)) over the query's words, 0..1
-	Cosine    float64        // of the best window; an estimate when HasVector is false
-	HasVector bool           // the chunk has a vector in a space of the query
-	Space     pipeline.Space // space of the best window
-	Window    int            // index of the best window in the chunk
-	Boost     float64        `json:",omitempty"` // factor from [Query.Boost] or [Query.Decay]; 0: none
-	Document  float64        `json:",omitempty"` // the lift of a document that the query names, 0..1; see package profile
+	BM25       float64        // raw, k1 1.2, b 0.75
+	Keyword    float64        // BM25 / Σ(idf·(k1+1)) over the query's words, 0..1
+	Cosine     float64        // of the best window; an estimate when HasVector is false
+	HasVector  bool           // the chunk has a vector in a space of the query
+	Space      pipeline.Space // space of the best window
+	Window     int            // index of the best window in the chunk
+	Boost      float64        `json:",omitempty"` // factor from [Query.Boost] or [Query.Decay]; 0: none
+	Document   float64        `json:",omitempty"` // the lift of a document that the query names, 0..1; see package profile
+	Popularity float64        `json:",omitempty"` // factor from [Query.Popularity]; 0: none
 }
 
 // The reasons why a search could not use the requested mode.

@@ -31,12 +31,14 @@ func (r *ranker) rank() {
 	r.applyRescoringModel()
 	r.fuse()
 
-	// An exact match overrides the document boost, and the caller's boost applies on top of both.
+	// An exact match overrides the document boost and popularity, and the caller's boost applies on top of all.
 	r.liftMatchedDocuments()
 	r.demoteLooseAnswers()
+	r.applyPopularity()
 	r.promoteExactMatches()
 	r.boost()
 	r.decay()
+	r.collapseGroups()
 
 	order := r.topCandidates()
 	r.result.LowConfidence = r.isLowConfidence(order)

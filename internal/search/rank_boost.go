@@ -45,7 +45,7 @@ func (r *ranker) decay() {
 
 	for i := range r.found {
 		c := &r.found[i]
-		if float32(c.score) < best.floor() {
+		if float32(c.score) < best.floor() && r.groups == nil { // with groups, the better ones may share one hit
 			c.score = 0
 			continue
 		}

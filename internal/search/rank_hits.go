@@ -94,14 +94,15 @@ func (r *ranker) buildHits(order []*candidate) {
 			SoleMatch:     c.sole,
 			DocumentBoost: c.documentBoost,
 			Parts: Parts{
-				BM25:      c.bm25,
-				Keyword:   r.keywords.keywordScore(c),
-				Cosine:    float64(c.near.cosine),
-				HasVector: c.embedded,
-				Space:     c.near.space,
-				Window:    c.near.window,
-				Boost:     c.boost,
-				Document:  c.lift,
+				BM25:       c.bm25,
+				Keyword:    r.keywords.keywordScore(c),
+				Cosine:     float64(c.near.cosine),
+				HasVector:  c.embedded,
+				Space:      c.near.space,
+				Window:     c.near.window,
+				Boost:      c.boost,
+				Document:   c.lift,
+				Popularity: c.popularity,
 			},
 		})
 	}

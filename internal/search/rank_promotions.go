@@ -97,8 +97,11 @@ func (r *ranker) promoteTitleMatches() {
 	}
 
 	slices.SortFunc(matches, r.compare)
-	for _, c := range matches[:min(len(matches), maxPromotedTitles)] {
-		c.overtake(rival)
+	for i, c := range matches {
+		// Popularity may have put others above a record with this name, and the first few may be one group.
+		if i < maxPromotedTitles || r.ranksByFields() && r.isMatchingRecord(c) {
+			c.overtake(rival)
+		}
 	}
 	if r.exact.foundID {
 		r.promoteIDMatches(matches, rival)

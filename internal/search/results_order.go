@@ -18,7 +18,8 @@ func (r *pageRun) orderHits(ctx context.Context, docs documentSets) ([]Hit, erro
 	from, to := r.spec.Offset, min(r.spec.Offset+r.spec.Limit, r.page.Total)
 
 	if len(r.spec.Sort) > 0 || !r.hasQuery() {
-		return r.sortedHits(ctx, docs, from, to, r.spec.ThenByRelevance && r.hasQuery())
+		wantsScores := r.spec.ThenByRelevance || len(r.spec.Sort) == 0
+		return r.sortedHits(ctx, docs, from, to, wantsScores && (r.hasQuery() || r.popularity != nil))
 	}
 
 	best, err := r.rankBest(ctx, docs)
@@ -30,10 +31,7 @@ func (r *pageRun) orderHits(ctx context.Context, docs documentSets) ([]Hit, erro
 		return hits, nil
 	}
 
-	for _, h := range best {
-		at := r.view.documentOf(h.chunk)
-		clearChunks(docs[at.seg], at.doc, at.doc+1)
-	}
+	r.removeShown(docs, best)
 	rest, err := r.sortedHits(ctx, docs, max(0, from-len(best)), to-len(best), true)
 	return append(hits, rest...), err
 }
@@ -52,20 +50,21 @@ func (r *pageRun) rankBest(ctx context.Context, docs documentSets) ([]Hit, error
 		r.ranked = &ranked
 	}
 
-	// Best hits were ranked before facet values were selected.
+	// Best hits were ranked before facet values were selected, and without groups.
+	seen := make(groupSet)
 	return slices.DeleteFunc(slices.Clone(r.ranked.Hits), func(h Hit) bool {
 		at := r.view.documentOf(h.chunk)
-		return !docs[at.seg].has(at.doc)
+		return !docs[at.seg].has(at.doc) || !seen.add(r.groups.of(at))
 	}), nil
 }
 
 // chunkSelection restricts a search to the allowed chunks of some documents.
-func (r *pageRun) chunkSelection(docs documentSets) *Selection {
-	s := &Selection{view: r.view, allowed: make([]bitmap, len(docs)), chunks: r.chunks}
+func (sc *scope) chunkSelection(docs documentSets) *Selection {
+	s := &Selection{view: sc.view, allowed: make([]bitmap, len(docs)), chunks: sc.chunks}
 	for i := range docs {
-		s.allowed[i] = r.view.segs[i].seg.chunksOfDocuments(docs[i])
-		if r.allowed[i] != nil {
-			s.allowed[i].intersect(r.allowed[i])
+		s.allowed[i] = sc.view.segs[i].seg.chunksOfDocuments(docs[i])
+		if sc.allowed[i] != nil {
+			s.allowed[i].intersect(sc.allowed[i])
 		}
 		s.count += s.allowed[i].count()
 	}
@@ -74,7 +73,7 @@ func (r *pageRun) chunkSelection(docs documentSets) *Selection {
 
 // sortedHits returns the places from up to to in the order of the sort fields, the scores and the ids.
 func (r *pageRun) sortedHits(ctx context.Context, docs documentSets, from, to int, byScore bool) ([]Hit, error) {
-	if byScore && r.page.Matching != MatchBestHits {
+	if byScore && r.hasQuery() && r.page.Matching != MatchBestHits {
 		// Reading the posting lists costs less than a lookup for each match.
 		if err := r.keywords.words.readAll(ctx); err != nil {
 			return nil, err
@@ -90,15 +89,22 @@ func (r *pageRun) sortedHits(ctx context.Context, docs documentSets, from, to in
 		runs = append(runs, r.sortSegment(seg, docs[seg], to, byScore)...)
 	}
 
-	sorted := topk.Merge(runs, to, func(a, b *sortedDocument) int {
+	depth := to
+	if r.groups != nil { // each run may have the same groups
+		depth *= len(runs)
+	}
+	sorted := topk.Merge(runs, depth, func(a, b *sortedDocument) int {
 		if order := orders.Compare(r.sortKeysOf(a, orders), r.sortKeysOf(b, orders)); order != 0 {
 			return order
 		}
 		return cmp.Or(cmp.Compare(b.score, a.score), strings.Compare(r.idOf(a.documentRef), r.idOf(b.documentRef)))
 	})
+	if r.groups != nil {
+		sorted = firstOfGroups(sorted, func(d *sortedDocument) uint64 { return r.groups.of(d.documentRef) })
+	}
 
 	var hits []Hit
-	for _, d := range sorted[min(from, len(sorted)):] {
+	for _, d := range sorted[min(from, len(sorted)):min(to, len(sorted))] {
 		hits = append(hits, r.hitOf(d.documentRef))
 		if len(r.spec.Sort) > 0 {
 			put(&r.page.SortKeys, r.idOf(d.documentRef), r.sortKeysOf(d, orders))
@@ -118,6 +124,9 @@ type sortedDocument struct {
 func (r *pageRun) sortSegment(seg int, docs bitmap, n int, byScore bool) (runs [][]*sortedDocument) {
 	s := r.view.segs[seg].seg
 	by := column.Ranking{Fields: r.spec.Sort, Ties: s.documentLayout().idRanks}
+	if r.groups != nil {
+		by.Groups = r.groups[seg]
+	}
 	if byScore {
 		by.Score = func(doc uint32) float32 { return r.scoreOf(documentRef{seg, doc}) }
 	}
@@ -147,8 +156,12 @@ func (r *pageRun) scoreOf(d documentRef) float32 {
 	if r.page.Matching == MatchBestHits {
 		return float32(r.hitOf(d).Score)
 	}
+	if r.keywords == nil { // the query is empty
+		return float32(r.popularity.level(d))
+	}
+
 	_, score := r.bestChunk(d)
-	return score
+	return score * float32(r.popularity.factor(d))
 }
 
 // bestChunk returns the allowed chunk of a match that has the highest keyword score, or else its first.
@@ -184,6 +197,15 @@ func (r *pageRun) hitOf(d documentRef) Hit {
 		c.score = r.keywords.keywordScore(&c)
 	}
 
+	parts := Parts{BM25: c.bm25, Keyword: c.score}
+	if r.popularity != nil {
+		parts.Popularity = r.popularity.factor(d)
+		c.score *= parts.Popularity
+		if r.keywords == nil { // the pages of several knowledge bases are merged by their scores
+			c.score = parts.Popularity
+		}
+	}
+
 	return Hit{
 		DocumentID: c.doc.id,
 		Version:    c.version,
@@ -191,7 +213,7 @@ func (r *pageRun) hitOf(d documentRef) Hit {
 		Ordinal:    c.ordinal,
 		Page:       c.page,
 		Score:      c.score,
-		Parts:      Parts{BM25: c.bm25, Keyword: c.score},
+		Parts:      parts,
 		chunk:      chunk,
 	}
 }

@@ -37,7 +37,8 @@ type PageQuery struct {
 
 // Page is what a results page has besides its hits.
 type Page struct {
-	Total      int
+	Total      int      // of documents, or of groups
+	Ungrouped  int      // with [Query.GroupBy]: the total of documents
 	Estimate   bool     // the total and the facets may lack documents
 	Matching   Matching // never MatchAuto
 	Facets     []Facet
@@ -66,6 +67,9 @@ func (v *View) SearchPage(ctx context.Context, q Query, p PageQuery) (Result, er
 	if err != nil {
 		return Result{}, err
 	}
+
+	sc.loadRankingFields()
+	q.popularity = sc.popularity
 
 	r := pageRun{scope: sc, ranking: q, spec: p, result: v.newResult(&q)}
 	out, err := r.buildPage(ctx)
@@ -108,7 +112,11 @@ func (r *pageRun) buildPage(ctx context.Context) (Result, error) {
 	}
 	r.page.Total = selected.count()
 
-	hits, err := r.orderHits(ctx, selected)
+	order := r.orderHits
+	if r.groups != nil {
+		order = r.orderGroups
+	}
+	hits, err := order(ctx, selected)
 	if err != nil {
 		return Result{}, err
 	}
@@ -187,7 +195,9 @@ func (r *pageRun) matchBestHits(ctx context.Context) (documentSets, error) {
 	r.page.Matching = MatchBestHits
 	r.page.Estimate = true
 
-	ranked, err := r.view.Search(ctx, r.ranking)
+	q := r.ranking
+	q.GroupBy = "" // the facets need the other members too
+	ranked, err := r.view.Search(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -236,9 +246,16 @@ func (r *pageRun) countFacets(ctx context.Context, matches documentSets) (docume
 		if chosen[i] != nil {
 			counted = withSelectionsExcept(i)
 		}
-		r.page.Facets = append(r.page.Facets, r.view.countVisibleFacet(r.view.selectionsOf(counted), &specs[i]))
+		r.page.Facets = append(r.page.Facets, r.countFacet(counted, &specs[i]))
 	}
 	return selected, nil
+}
+
+func (r *pageRun) countFacet(docs documentSets, spec *FacetSpec) Facet {
+	if r.groups != nil {
+		return r.countGroupedFacet(docs, spec)
+	}
+	return r.view.countVisibleFacet(r.view.selectionsOf(docs), spec)
 }
 
 func (r *pageRun) expandAllFacets(matches documentSets) (specs []FacetSpec) {

@@ -21,6 +21,10 @@ type scope struct {
 	query   *Query
 	assumed analysis.Languages // of the documents whose language is unknown
 	turn    *fair.Turn         // lends further cores; nil: the search runs on one
+
+	// See [scope.loadRankingFields].
+	popularity *popularityScale
+	groups     grouping
 }
 
 // minParallelChunks is the size from which a search uses several cores. In a smaller index, waking another costs
@@ -54,6 +58,16 @@ func (v *View) newScope(ctx context.Context, q *Query) (*scope, error) {
 	}
 	return sc, sc.applyFilter(ctx)
 }
+
+// loadRankingFields completes a new scope that is going to be ranked.
+func (sc *scope) loadRankingFields() {
+	sc.groups = sc.view.newGrouping(sc.query.GroupBy)
+	if sc.popularity = sc.query.popularity; sc.popularity == nil {
+		sc.popularity = sc.newPopularityScale()
+	}
+}
+
+func (sc *scope) ranksByFields() bool { return sc.popularity != nil || sc.groups != nil }
 
 // narrowTo returns a scope of only some chunks, which are numbered within the view.
 func (sc *scope) narrowTo(chunks []uint32) *scope {

@@ -35,6 +35,7 @@ func (v *View) runStages(ctx context.Context, q *Query, rank func(*ranker)) (*Re
 	if err != nil {
 		return nil, err
 	}
+	sc.loadRankingFields()
 	plan.FilterTime = clock.lap()
 
 	expanded, err := newExpander(sc).expandQuery(ctx)

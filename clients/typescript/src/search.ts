@@ -33,6 +33,10 @@ export type SearchOptions = Omit<
   maxPerDocument?: number;
   /** The recency boost, from 0 to 1: the share of a score that decays with the document's age. */
   recencyWeight?: number;
+  /** A numeric field that ranks similar matches, such as "sales". "" turns the knowledge base's setting off. */
+  popularityField?: string;
+  /** A field whose values get one hit each, such as "product_id". "" turns the knowledge base's setting off. */
+  groupBy?: string;
 };
 
 /** Up to 16 knowledge bases: their ids, or an object that maps ids to weights. */
@@ -49,8 +53,10 @@ export async function search(
   query: string,
   options: SearchOptions,
 ): Promise<Answer> {
-  const { topN, maxPerDocument, recencyWeight, retrieval, sort = [], facets = [], ...rest } = options;
-  const shortcuts = Object.entries({ topN, maxPerDocument, recencyWeight }).filter(([, value]) => value !== undefined);
+  const { topN, maxPerDocument, recencyWeight, popularityField, groupBy, ...request } = options;
+  const { retrieval, sort = [], facets = [], ...rest } = request;
+  const settings = { topN, maxPerDocument, recencyWeight, popularityField, groupBy };
+  const shortcuts = Object.entries(settings).filter(([, value]) => value !== undefined);
   const answer = await granary.service(SearchService).search({
     ...rest,
     ...(typeof kbs === "string" ? { knowledgeBase: kbs } : { knowledgeBases: targetsOf(kbs) }),

@@ -133,6 +133,7 @@ func fieldVariants(env *tenantEnv) (out []proto.Message) {
 	for _, query := range []string{"", "budget", secretWord} {
 		for _, page := range []*granaryv1.SearchRequest{
 			{Sort: []string{"metadata.Cost"}},
+			{CountTotal: true, Retrieval: &granaryv1.RetrievalConfig{PopularityField: new("Cost"), GroupBy: new("notes")}},
 			{Sort: []string{"metadata.price", "metadata.Cost", "relevance"}},
 			{Sort: []string{"date", "title desc", "name desc"}},
 			{Facets: []*granaryv1.FacetRequest{{Field: "*"}}},

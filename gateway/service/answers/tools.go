@@ -1,6 +1,7 @@
 package answers
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/proto"
@@ -27,6 +28,9 @@ func actingAs(ctx context.Context, user *v1.EndUser) context.Context {
 // Search implements tools.Searches.
 func (a toolAPI) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	req.AsUser = a.asUser
+	req.Retrieval = cmp.Or(req.GetRetrieval(), &v1.RetrievalConfig{})
+	req.Retrieval.GroupBy = new("") // an answer needs every variant
+
 	if err := a.Validate(req); err != nil {
 		return nil, err
 	}

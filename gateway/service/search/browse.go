@@ -52,7 +52,7 @@ func (s Searcher) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 			AsUser:        req.GetAsUser(),
 			Vector:        req.GetVector(),
 			Trial:         true,
-			Retrieval:     &v1.RetrievalConfig{TopN: new(int32(facetHits))},
+			Retrieval:     &v1.RetrievalConfig{TopN: new(int32(facetHits)), GroupBy: new("")},
 		})
 		if err != nil {
 			return nil, err
@@ -91,8 +91,8 @@ func (s Searcher) countMatches(
 		AsUser:        req.GetAsUser(),
 		Vector:        req.GetVector(),
 		PageSize:      1,
-		Retrieval:     &v1.RetrievalConfig{Rerank: new(false)},
-		Trial:         true, // the application runs the same search for its hits
+		Retrieval:     &v1.RetrievalConfig{Rerank: new(false), GroupBy: new("")}, // this call counts documents
+		Trial:         true,                                                      // the application runs the same search for its hits
 	}
 
 	fields := req.GetFields()

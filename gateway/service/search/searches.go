@@ -71,6 +71,8 @@ func (s Searcher) search(
 		return nil, caller.Unreachable()
 	case usesNewRanking(req) && !s.Allows(kb.FeatureRankingOptions):
 		return nil, kb.UpgradeUnfinished()
+	case usesRankingFields(req) && !s.Allows(kb.FeatureCustomRanking):
+		return nil, kb.UpgradeUnfinished()
 	case needsCoordinator(req):
 		return s.searchMany(ctx, coordinate, req)
 	}
@@ -90,6 +92,10 @@ func (s Searcher) search(
 		return nil, kb.UpgradeUnfinished() // a node of an earlier release ran a plain search instead
 	}
 	return reply.GetSearch(), nil
+}
+
+func usesRankingFields(req *v1.SearchRequest) bool {
+	return req.GetRetrieval().GetPopularityField() != "" || req.GetRetrieval().GetGroupBy() != ""
 }
 
 // needsCoordinator reports whether a search covers several knowledge bases, or pages through chunks.

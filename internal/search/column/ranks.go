@@ -23,6 +23,7 @@ type Ranking struct {
 	Fields []SortField              // at most [MaxSortFields]
 	Score  func(doc uint32) float32 // nil: scores play no part
 	Ties   []uint32                 // a distinct number for each document
+	Groups Groups                   // only the first document of each counts; may be nil
 }
 
 // Ranked is a document with its place in a block.
@@ -60,8 +61,23 @@ func (r Reader) First(selected []uint64, by Ranking, n int) (runs [][]Ranked) {
 	return runs
 }
 
+// selector keeps the first documents, see [topk.Selector].
+type selector interface {
+	Add(r Ranked)
+	Bound() *Ranked
+	Sorted() []Ranked
+}
+
+func (by Ranking) newSelector(n int) selector {
+	if by.Groups != nil {
+		return firstOfGroups{topk.NewDistinct(n, compareRanked), by.Groups}
+	}
+	return topk.New(n, compareRanked)
+}
+
 func firstOfBlock(block int, selected []uint64, columns [][]uint16, by Ranking, n int) []Ranked {
-	top := topk.New(n, compareRanked)
+	top := by.newSelector(n)
+	var bound *Ranked
 	for i, word := range selected {
 		for ; word != 0; word &= word - 1 {
 			inBlock := 64*i + bits.TrailingZeros64(word)
@@ -70,7 +86,7 @@ func firstOfBlock(block int, selected []uint64, columns [][]uint16, by Ranking, 
 			for _, column := range columns {
 				ranks = ranks<<16 | uint64(column[inBlock])
 			}
-			if bound := top.Bound(); bound != nil && ranks > bound.ranks {
+			if bound != nil && ranks > bound.ranks {
 				continue // most documents end here, before their score is computed
 			}
 
@@ -80,6 +96,7 @@ func firstOfBlock(block int, selected []uint64, columns [][]uint16, by Ranking, 
 				next.Score = by.Score(doc)
 			}
 			top.Add(next)
+			bound = top.Bound()
 		}
 	}
 	return top.Sorted()

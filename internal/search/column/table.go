@@ -42,10 +42,12 @@ const (
 	partOrder
 	partSelection
 	partRanks
+	partMagnitudes
+	partGroups
 )
 
 const (
-	// maxParts bounds the sort orders of a block, and the cached selections of a table.
+	// maxParts bounds the sort orders, magnitudes and groups of a block, and the cached selections of a table.
 	maxParts = 8
 	// maxRankParts bounds the rank columns of a block, which are an eighth of the size of a sort order.
 	maxRankParts = 32
@@ -84,6 +86,19 @@ func load[T any](t *Table, key partKey, build func() (T, int)) T {
 	return p.value.(T)
 }
 
+// loadBlocks returns a part of each block for a metadata key. It is zero for a block in which no document has the key.
+func loadBlocks[T any](r Reader, kind partKind, key string, build func(block int) (T, int)) []T {
+	field := filter.Field{Kind: filter.KindMetadata, Key: key}
+	parts := make([]T, (r.Documents+blockSize-1)/blockSize)
+	for block := range parts {
+		if r.keysOf(block)[key] != nil {
+			at := partKey{kind: kind, block: block, field: field}
+			parts[block] = load(r.Table, at, func() (T, int) { return build(block) })
+		}
+	}
+	return parts
+}
+
 // use returns a part, which it adds if needed. Adding it before the documents are read lets a change remove it.
 func (t *Table) use(key partKey) *part {
 	t.mu.Lock()
@@ -94,7 +109,7 @@ func (t *Table) use(key partKey) *part {
 			t.parts = make(map[partKey]*part)
 		}
 		switch key.kind {
-		case partOrder, partSelection:
+		case partOrder, partSelection, partMagnitudes, partGroups:
 			t.evictFor(key, maxParts)
 		case partRanks:
 			t.evictFor(key, maxRankParts)
@@ -143,7 +158,9 @@ func (t *Table) Invalidate(doc uint32, was, now *filter.Document) {
 	var stale []partKey
 	block := int(doc / blockSize)
 	for _, f := range was.ChangedFields(now) {
-		stale = append(stale, partKey{kind: partValues, block: block, field: f})
+		for _, kind := range []partKind{partValues, partMagnitudes, partGroups} {
+			stale = append(stale, partKey{kind: kind, block: block, field: f})
+		}
 		for _, kind := range []partKind{partOrder, partRanks} {
 			stale = append(stale,
 				partKey{kind: kind, block: block, field: f},
@@ -184,8 +201,25 @@ func bit(words []uint64, doc uint16) uint64 { return words[doc>>6] >> (doc & 63)
 // documentsOf yields the documents of a block.
 func (r Reader) documentsOf(block int) iter.Seq[uint16] {
 	return func(yield func(uint16) bool) {
-		for doc := range min(blockSize, r.Documents-block*blockSize) {
+		for doc := range r.lengthOf(block) {
 			if !yield(uint16(doc)) {
+				return
+			}
+		}
+	}
+}
+
+// lengthOf returns the number of documents in a block.
+func (r Reader) lengthOf(block int) int { return min(blockSize, r.Documents-block*blockSize) }
+
+// metadataOf yields the documents of a block that have a metadata key, with their whole values.
+func (r Reader) metadataOf(block int, key string) iter.Seq2[uint16, Value] {
+	return func(yield func(uint16, Value) bool) {
+		var d filter.Document
+		for _, doc := range r.keysOf(block)[key] {
+			r.Read(uint32(block*blockSize)+uint32(doc), &d)
+			text, typ, ok := d.Value(filter.Field{Kind: filter.KindMetadata, Key: key})
+			if ok && !yield(doc, Value{Text: text, Type: typ}) {
 				return
 			}
 		}

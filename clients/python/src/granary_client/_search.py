@@ -26,7 +26,7 @@ def targets(kbs: KnowledgeBases) -> list[v1.SearchTarget]:
     return [v1.SearchTarget(knowledge_base=name) for name in ([kbs] if isinstance(kbs, str) else kbs)]
 
 
-def settings(retrieval: v1.RetrievalConfig | None, **shortcuts: float | None) -> v1.RetrievalConfig:
+def settings(retrieval: v1.RetrievalConfig | None, **shortcuts: float | str | None) -> v1.RetrievalConfig:
     """Returns a copy of the retrieval settings with the shortcuts that are set."""
     given = {name: value for name, value in shortcuts.items() if value is not None}
     return v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **given})

@@ -102,7 +102,11 @@ func SettingFlags() []Setting {
 			`numeric field that raises the rank of similar matches, such as sales or "position asc"`,
 		},
 		{"popularity-weight", "retrieval.popularity_weight", "share of the score that depends on that field, 0 to 1"},
-		{"group-by", "retrieval.group_by", "field whose values get one hit each, such as product_id"},
+		{
+			"group-by",
+			"retrieval.group_by",
+			"field whose values get one hit each, such as product_id; answers ignore it",
+		},
 		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
 		{
 			"expand-context",

@@ -77,5 +77,5 @@ func printFacets(o *output.Printer, res *granaryv1.ListFacetsResponse) {
 		o.Notef("note: only the most frequent metadata keys are shown")
 	}
 	o.NoteUnknownKeys(res.GetUnknownKeys())
-	printFacetValues(o, res.GetFacets(), "--limit")
+	printFacetValues(o, res.GetFacets(), "DOCUMENTS", "--limit")
 }

@@ -122,8 +122,13 @@ func printResultsPage(o *output.Printer, req *granaryv1.SearchRequest, res *gran
 	}
 
 	if len(res.GetFacets()) > 0 {
+		unit := "DOCUMENTS"
+		if res.GetTotal().GetUngroupedCount() > 0 {
+			unit = "GROUPS"
+		}
+
 		o.Printf("\n")
-		printFacetValues(o, res.GetFacets(), "--facet-limit")
+		printFacetValues(o, res.GetFacets(), unit, "--facet-limit")
 		noteBounds(o, res.GetFacets())
 	}
 }
@@ -131,6 +136,10 @@ func printResultsPage(o *output.Printer, req *granaryv1.SearchRequest, res *gran
 // printMatches prints a row for each hit, with some of its metadata.
 func printMatches(o *output.Printer, keys []string, hits []*granaryv1.Hit) {
 	header := []string{"DOCUMENT", "NAME"}
+	isGrouped := slices.ContainsFunc(hits, func(h *granaryv1.Hit) bool { return h.GetGroupSize() > 0 })
+	if isGrouped {
+		header = append(header, "MATCHES")
+	}
 	for _, key := range keys {
 		header = append(header, strings.ToUpper(output.OneLine(key)))
 	}
@@ -138,6 +147,9 @@ func printMatches(o *output.Printer, keys []string, hits []*granaryv1.Hit) {
 	var rows [][]output.Cell
 	for _, h := range hits {
 		row := output.Cells(resource.DocID(h.GetDocument()), hitName(h))
+		if isGrouped {
+			row = append(row, output.Cell{Text: fmt.Sprint(max(1, h.GetGroupSize()))})
+		}
 		for _, key := range keys {
 			row = append(row, output.Cell{Text: output.Dash(h.GetMetadata()[key])})
 		}
@@ -148,6 +160,10 @@ func printMatches(o *output.Printer, keys []string, hits []*granaryv1.Hit) {
 
 func totalText(total *granaryv1.Total, hasQuery bool) string {
 	text := output.Plural(int(total.GetCount()), "document")
+	if documents := int(total.GetUngroupedCount()); documents > 0 {
+		text = output.Plural(int(total.GetCount()), "group") + " of " + output.Plural(documents, "document")
+	}
+
 	switch {
 	case !hasQuery:
 	case total.GetMatching() == granaryv1.Matching_MATCHING_ALL_WORDS:
@@ -186,8 +202,8 @@ func shownKeys(req *granaryv1.SearchRequest) (keys []string) {
 	return keys
 }
 
-// printFacetValues prints a row for each value. limitFlag is the flag that shows more of them.
-func printFacetValues(o *output.Printer, facets []*granaryv1.Facet, limitFlag string) {
+// printFacetValues prints a row for each value. unit heads the counts, and limitFlag is the flag that shows more.
+func printFacetValues(o *output.Printer, facets []*granaryv1.Facet, unit, limitFlag string) {
 	var rows [][]output.Cell
 	for _, f := range facets {
 		for _, v := range f.GetValues() {
@@ -203,7 +219,7 @@ func printFacetValues(o *output.Printer, facets []*granaryv1.Facet, limitFlag st
 				output.OneLine(f.GetField()), f.GetValueCount(), shown, limitFlag)
 		}
 	}
-	o.List("no values", []string{"FIELD", "DOCUMENTS", "VALUE"}, rows)
+	o.List("no values", []string{"FIELD", unit, "VALUE"}, rows)
 }
 
 // noteBounds names the lowest and highest value of the facets that have numbers or times.

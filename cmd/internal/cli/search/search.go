@@ -295,6 +295,9 @@ func partsText(p *granaryv1.ScoreParts) string {
 	if p.GetDocument() != 0 {
 		text += fmt.Sprintf(" document=%.3f", p.GetDocument())
 	}
+	if p.GetPopularity() != 0 {
+		text += fmt.Sprintf(" popularity=%.3f", p.GetPopularity())
+	}
 	if p.GetRecency() != 0 {
 		text += fmt.Sprintf(" recency=%.3f", p.GetRecency())
 	}

@@ -68,6 +68,8 @@ class AsyncGranary:
         vector: Sequence[float] = (),
         max_per_document: int | None = None,
         recency_weight: float | None = None,
+        popularity_field: str | None = None,
+        group_by: str | None = None,
         page_size: int = 0,
         page_token: str = "",
         count_total: bool = False,
@@ -112,7 +114,12 @@ class AsyncGranary:
                 explain=explain,
                 trial=trial,
                 retrieval=settings(
-                    retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight
+                    retrieval,
+                    top_n=top_n or None,
+                    max_per_document=max_per_document,
+                    recency_weight=recency_weight,
+                    popularity_field=popularity_field,
+                    group_by=group_by,
                 ),
                 page_size=page_size,
                 page_token=page_token,

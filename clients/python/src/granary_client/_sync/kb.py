@@ -257,6 +257,8 @@ class KnowledgeBase(Asking, Images, Records):
         vector: Sequence[float] = (),
         max_per_document: int | None = None,
         recency_weight: float | None = None,
+        popularity_field: str | None = None,
+        group_by: str | None = None,
         page_size: int = 0,
         page_token: str = "",
         count_total: bool = False,
@@ -290,6 +292,9 @@ class KnowledgeBase(Asking, Images, Records):
         ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
         ``next_page_token`` as ``page_token`` to get the next page.
 
+        ``popularity_field`` ranks similar matches by a numeric field, and ``group_by`` returns one hit for each
+        value of a field. An empty string turns the knowledge base's setting off.
+
         With ``context_bytes``, the response's ``context`` has up to that much text for an LLM: the hits and the
         text around them, in document order.
 
@@ -320,7 +325,12 @@ class KnowledgeBase(Asking, Images, Records):
                 explain=explain,
                 trial=trial,
                 retrieval=settings(
-                    retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight
+                    retrieval,
+                    top_n=top_n or None,
+                    max_per_document=max_per_document,
+                    recency_weight=recency_weight,
+                    popularity_field=popularity_field,
+                    group_by=group_by,
                 ),
                 page_size=page_size,
                 page_token=page_token,

@@ -48,6 +48,8 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
               {!!hit.parts?.document && ` · document ${hit.parts.document.toFixed(2)}`}
               {hit.parts?.recency !== undefined && ` · recency ×${hit.parts.recency.toFixed(2)}`}
               {hit.parts?.weight !== undefined && ` · weight ×${hit.parts.weight.toFixed(2)}`}
+              {hit.parts?.popularity !== undefined && ` · popularity ×${hit.parts.popularity.toFixed(2)}`}
+              {hit.group && ` · group ${hit.group}`}
               {hit.documentTime && ` · dated ${timestampDate(hit.documentTime).toISOString().slice(0, 10)}`}
             </Text>
             {below?.(hit)}

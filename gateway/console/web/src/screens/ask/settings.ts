@@ -13,7 +13,7 @@ export const modes: Record<string, SearchMode> = {
 const fusions: Record<string, Fusion> = { convex: Fusion.CONVEX, rank: Fusion.RECIPROCAL_RANK };
 
 /** The URL parameters of the search options. */
-export const optionNames = "mode fusion weight hits revision user filter recency halflife each pagesize also".split(
+export const optionNames = "mode fusion weight hits revision user filter recency halflife each popularity group pagesize also".split(
   " ",
 );
 
@@ -30,6 +30,8 @@ export function requestFromUrl(kb: string, address: URLSearchParams, side: Side)
     maxPerDocument: number("each", /^\d{1,9}$/),
     recencyWeight: number("recency", /^\d*\.?\d+$/),
     recencyHalfLifeDays: number("halflife", /^\d{1,9}$/),
+    popularityField: text("popularity") || undefined,
+    groupBy: text("group") || undefined,
   };
   const others = text("also").match(/[^\s,]+/g) ?? [];
   const revision = Number(text("revision"));

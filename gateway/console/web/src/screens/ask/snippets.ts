@@ -30,6 +30,8 @@ export function asPython(request: SearchRequest): string {
     maxPerDocument !== undefined && `max_per_document=${maxPerDocument}`,
     recencyWeight !== undefined && `recency_weight=${recencyWeight}`,
     recencyHalfLifeDays && `recency_half_life_days=${recencyHalfLifeDays}`,
+    retrieval?.popularityField && `popularity_field=${quoted(retrieval.popularityField)}`,
+    retrieval?.groupBy && `group_by=${quoted(retrieval.groupBy)}`,
   );
   const several = list(...knowledgeBases.map((one) => `${quoted(one.knowledgeBase)}: ${one.weight ?? 1}`));
   const [handle, of] = several ? ["granary", ""] : ["kb", `.kb(${quoted(knowledgeBase)})`];
@@ -62,11 +64,14 @@ export function asMcp(request: SearchRequest): string {
   const plain = ranked
     ? "# MCP has no weights, and uses the knowledge base's own recency boost and hits per document.\n"
     : "";
+  const hasFields = retrieval?.popularityField || retrieval?.groupBy;
+  const fields = hasFields ? "# MCP uses the knowledge base's own popularity field and groups.\n" : "";
   const past = asOfRevision ? "# MCP always searches the latest revision.\n" : "";
   return (
     past +
     note +
     plain +
+    fields +
     curl(`/mcp/${knowledgeBase}`, body, "Content-Type: application/json", "Accept: application/json, text/event-stream")
   );
 }

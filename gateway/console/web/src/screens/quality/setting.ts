@@ -19,6 +19,8 @@ function details({ retrieval, model }: TestRun): string[] {
     retrieval?.typoTolerance === false ? "typo tolerance off" : "typo tolerance on",
     count(retrieval?.synonyms?.match(/[^;\n]*(,|=>)[^;\n]*/g)?.length ?? 0, "synonym rule"),
     model,
+    retrieval?.popularityField ? `popularity ${retrieval.popularityWeight} by ${retrieval.popularityField}` : "",
+    retrieval?.groupBy ? `grouped by ${retrieval.groupBy}` : "",
   ];
 }
 
@@ -26,6 +28,6 @@ function details({ retrieval, model }: TestRun): string[] {
 export function settingOf(run: TestRun, others?: TestRun[]): string {
   const { mode = SearchMode.HYBRID, topN = 0 } = run.retrieval ?? {};
   const theirs = others?.map(details);
-  const own = details(run).filter((detail, i) => !theirs?.every((other) => other[i] === detail));
+  const own = details(run).filter((detail, i) => detail && !theirs?.every((other) => other[i] === detail));
   return [modeNames.get(mode), count(topN, "hit"), ...own].join(", ");
 }

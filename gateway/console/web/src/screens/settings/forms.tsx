@@ -123,6 +123,9 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
     minScore: numberIn(form, path("min_score")),
     typoTolerance: switchIn(form, path("typo_tolerance")),
     synonyms: fieldValue(form, path("synonyms")) || undefined,
+    popularityField: fieldValue(form, path("popularity_field")) || undefined,
+    popularityWeight: numberIn(form, path("popularity_weight")),
+    groupBy: fieldValue(form, path("group_by")) || undefined,
   });
   return (
     <SettingsForm
@@ -154,6 +157,32 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
         rows={3}
         defaultValue={own?.synonyms}
       />
+      <SimpleGrid cols={{ base: 1, sm: 3 }}>
+        <TextInput
+          name={path("popularity_field")}
+          label="Popularity field"
+          description="A number, such as “sales”"
+          placeholder={defaults?.popularityField || "None"}
+          defaultValue={own?.popularityField}
+        />
+        <TextInput
+          label="Popularity weight"
+          description="Its share of the score, 0 to 1"
+          {...numberField(path("popularity_weight"), own?.popularityWeight, defaults?.popularityWeight, 0, 1)}
+        />
+        <TextInput
+          name={path("group_by")}
+          label="Group by"
+          description="One hit for each value of this field"
+          placeholder={defaults?.groupBy || "None"}
+          defaultValue={own?.groupBy}
+        />
+      </SimpleGrid>
+      {base.config?.fields?.hidden && (
+        <Text size="xs" c="dimmed">
+          A hidden field neither ranks nor groups the hits of public keys and scoped tokens.
+        </Text>
+      )}
     </SettingsForm>
   );
 }
