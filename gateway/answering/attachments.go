@@ -1,11 +1,14 @@
 package answering
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode"
+
+	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/evidence"
@@ -115,6 +118,11 @@ func (j *Job) attach(ctx context.Context, c *Context, plan prompts.Plan) error {
 
 // clear empties a context. The conclusions of research go too, because they cite the hits by position.
 func (c *Context) clear() {
+	// A list or a calculation may quote a hit that finds no room afterwards.
+	if slices.ContainsFunc(c.Hits, func(h *v1.Hit) bool { return h.GetDocument() == "" }) {
+		c.listAsSources(c.Hits)
+	}
+
 	c.Hits, c.Conclusions = nil, ""
 	c.Required, c.Optional = 0, 0
 }
@@ -156,7 +164,7 @@ func (j *Job) searchContent(ctx context.Context, c *Context, part []*v1.Hit, sea
 			queries = append(queries, query)
 		}
 	}
-	results, err := j.searchAll(ctx, c.search, queries)
+	results, err := j.searchAll(ctx, c.search, queries, forContent)
 
 	var related []*v1.Hit
 	for rank := range hitsPerContentSearch {
@@ -167,6 +175,14 @@ func (j *Job) searchContent(ctx context.Context, c *Context, part []*v1.Hit, sea
 		}
 	}
 	return passages.WithoutNeighbours(related), err
+}
+
+// forContent leaves out what suits only a typed question. A reranker would take seconds for each of these queries, and
+// the corrections of typos would put words of the file into the result cache.
+func forContent(req *v1.SearchRequest) {
+	retrieval := cmp.Or(proto.CloneOf(req.GetRetrieval()), &v1.RetrievalConfig{})
+	retrieval.Rerank, retrieval.TypoTolerance = new(false), new(false)
+	req.Retrieval, req.ContextBytes = retrieval, 0
 }
 
 // contentQuery returns only the words of some passages, because quotes and signs in a query are operators.

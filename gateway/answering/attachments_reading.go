@@ -63,7 +63,7 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 		for len(divide(best[:count+1], partBytes)) <= maxParts {
 			count++
 		}
-		parts, out.gaps = divide(best[:count], partBytes), describeOmissions(files, best[count:])
+		parts, out.gaps = divide(best[:count], partBytes), describeOmissions(files, best[count:], !o.isLookup)
 	}
 
 	for _, part := range parts {
@@ -179,7 +179,7 @@ func termsOf(query string) (terms []string) {
 }
 
 // describeOmissions tells the reader which passages the LLM has not read.
-func describeOmissions(files []*attachment.File, omitted []*v1.Hit) (gaps []string) {
+func describeOmissions(files []*attachment.File, omitted []*v1.Hit, namesPages bool) (gaps []string) {
 	for _, f := range files {
 		var pages []int32
 		for _, h := range omitted {
@@ -193,7 +193,7 @@ func describeOmissions(files []*attachment.File, omitted []*v1.Hit) (gaps []stri
 
 		gap := fmt.Sprintf("Of the attachment %q, only the %d best-matching of %d passages were read.",
 			f.Name, len(f.Chunks)-len(pages), len(f.Chunks))
-		if slices.Sort(pages); pages[0] > 0 {
+		if slices.Sort(pages); namesPages && pages[0] > 0 {
 			gap += " Text was left out on these pages: " + pageRanges(slices.Compact(pages)) + "."
 		}
 		gaps = append(gaps, gap)

@@ -43,16 +43,20 @@ func (j *Job) retrieve(ctx context.Context, first *v1.SearchResponse, derived []
 	return j.fuse(first, slices.Insert(results, 0, first), queries), nil
 }
 
-// searchAll searches for further queries with the settings of the first search.
+// searchAll searches for further queries with the settings of the first search, unless an edit changes them.
 func (j *Job) searchAll(
 	ctx context.Context,
 	first *v1.SearchResponse,
 	queries []string,
+	edits ...func(*v1.SearchRequest),
 ) (results []*v1.SearchResponse, err error) {
 	for _, query := range queries {
 		req := j.searchRequest(query)
 		req.KnowledgeBases = inOrderOf(first, req.GetKnowledgeBases())
 		req.Trial = true // analytics count each question once
+		for _, edit := range edits {
+			edit(req)
+		}
 
 		ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 		found, err := j.Backend.SearchDerived(ctx, req)

@@ -178,7 +178,12 @@ func (j *Job) keepEarlier(c *Context) {
 	first := c.earlier.context
 	c.HasFacets = first.HasFacets
 	c.Listed = slices.Clone(first.Listed)
-	for _, h := range first.Hits {
+	c.listAsSources(first.Hits)
+}
+
+// listAsSources makes the answer depend on the documents of some passages, even if the context lacks them.
+func (c *Context) listAsSources(hits []*v1.Hit) {
+	for _, h := range hits {
 		c.Listed = append(c.Listed, &v1.CountedDocument{Document: h.GetDocument(), Version: h.GetVersion()})
 	}
 }

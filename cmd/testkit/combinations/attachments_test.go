@@ -23,6 +23,7 @@ func TestAnAttachmentLeavesNothingInTheStore_L11(t *testing.T) {
 		if res := env.send(viewer, rpc+"AskService/Ask", body); !res.contains(file.content()) {
 			t.Fatalf("the answer lacks the file: %s", res.body)
 		}
+		env.server.takePrompts() // these may have it, but no later ones
 		return file
 	}
 
