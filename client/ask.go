@@ -19,6 +19,7 @@ type Answer struct {
 	Hits       []*granaryv1.Hit          // the passages that the LLM was given
 	Statements []*Statement
 	End        *granaryv1.AnswerEnd // the outcome; nil until the answer is complete
+	Token      string               // for GiveFeedback, if the request sets WithAnswerToken
 
 	attachments []*granaryv1.Attachment // for follow-ups
 }
@@ -133,7 +134,7 @@ func (a *Answer) read(receive func() (*granaryv1.AskResponse, error), yield func
 		case err != nil:
 			return err
 		case message.GetEnd() != nil:
-			a.End = message.GetEnd()
+			a.End, a.Token = message.GetEnd(), message.GetAnswerToken()
 		case message.GetStatement() != nil:
 			s := &Statement{AnswerStatement: message.GetStatement()}
 			for _, c := range s.GetCitations() {

@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/kb"
 	"granary.dev/granary/cmd/internal/cli/llm"
 	"granary.dev/granary/cmd/internal/cli/search"
+	"granary.dev/granary/cmd/internal/cli/slack"
 	"granary.dev/granary/cmd/internal/cli/sso"
 	"granary.dev/granary/cmd/internal/cli/tenant"
 	"granary.dev/granary/cmd/internal/cli/verified"
@@ -85,6 +86,7 @@ binary is both the server and its command-line client.`,
 		backup.NewCmd(a),
 		doctor.NewCmd(a),
 		newMCPCmd(a),
+		slack.NewCmd(a),
 		newReadyCmd(a),
 		newVersionCmd(a),
 	)
@@ -126,7 +128,7 @@ and API keys, and with an operator token those of tenants and nodes.`
 func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc folder file draft sync site connector watch"},
-		{"Search:", "search suggest facets ask verified sql tables table feedback mcp"},
+		{"Search:", "search suggest facets ask verified sql tables table feedback mcp slack"},
 		{"Authentication:", "login logout whoami account"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key sso llm webhook audit receipt user"},
 		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},

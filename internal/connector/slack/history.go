@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/internal/connector/internal/filepaths"
 	"granary.dev/granary/internal/connector/internal/fingerprint"
 	"granary.dev/granary/internal/connector/internal/httpapi"
+	"granary.dev/granary/internal/slackexport"
 )
 
 // message has the fields that the parser of Slack exports reads. It lacks reactions and the addresses of files, so
@@ -53,9 +54,10 @@ func parseTime(ts string) time.Time {
 	return time.Unix(seconds, 0).UTC()
 }
 
-// isNoise reports whether a message only says who joined or left, or stands for the deleted start of a thread.
+// isNoise reports whether a message only says who joined or left, or stands for the deleted start of a thread. The
+// replies of Granary's bot are left out too, or an answer would outlive its sources and be cited in their place.
 func (m message) isNoise() bool {
-	return slices.Contains(
+	return slackexport.IsBotReply(m.Blocks) || slices.Contains(
 		[]string{"channel_join", "channel_leave", "group_join", "group_leave", "tombstone"},
 		m.Subtype,
 	)

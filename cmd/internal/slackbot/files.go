@@ -1,0 +1,91 @@
+package slackbot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/slack-go/slack"
+
+	"granary.dev/granary/internal/clip"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The limits of AskRequest.attachments.
+const (
+	maxFiles     = 10
+	maxFileBytes = 20 << 20
+	maxNameRunes = 255
+
+	errFilesTooLarge = refusal("over the limit of 10 files with 20 MiB")
+)
+
+// downloads fetches the files of one question and its thread, and remembers those that it has to leave out.
+type downloads struct {
+	bot          *Bot
+	count, bytes int
+	omitted      []string
+}
+
+func (d *downloads) fetch(ctx context.Context, files []slack.File) (attachments []*v1.Attachment) {
+	for _, file := range files {
+		name := clip.Runes(cmp.Or(file.Name, file.Title, "a file"), maxNameRunes)
+		content, err := d.download(ctx, file)
+		if err != nil {
+			why, isRefusal := errors.AsType[refusal](err)
+			if !isRefusal {
+				d.bot.cfg.Log.Warn("failed to download a file", "file", file.ID, "error", err)
+				why = "the download failed"
+			}
+			d.omitted = append(d.omitted, name+" ("+string(why)+")")
+			continue
+		}
+
+		d.count++
+		d.bytes += len(content)
+		attachments = append(attachments, &v1.Attachment{Name: name, Content: content})
+	}
+	return attachments
+}
+
+func (d *downloads) download(ctx context.Context, file slack.File) ([]byte, error) {
+	address := cmp.Or(file.URLPrivateDownload, file.URLPrivate)
+	switch {
+	case file.IsExternal || address == "":
+		return nil, refusal("Slack does not have its content")
+	case d.count == maxFiles || d.bytes+file.Size > maxFileBytes:
+		return nil, errFilesTooLarge
+	case !d.bot.hasScope("files:read"): // Slack would send its sign-in page in place of the file
+		return nil, refusal("I lack the scope files:read")
+	}
+
+	// The library sends the token only to Slack's own hosts.
+	var body boundedBuffer
+	err := d.bot.retry(ctx, func() error {
+		body = boundedBuffer{limit: maxFileBytes - d.bytes}
+		return d.bot.slack.GetFileContext(ctx, address, &body)
+	})
+	return body.data, err
+}
+
+func (d *downloads) describeOmitted() string {
+	if len(d.omitted) == 0 {
+		return ""
+	}
+	return "I did not read " + strings.Join(d.omitted, ", ") + "."
+}
+
+type boundedBuffer struct {
+	data  []byte
+	limit int
+}
+
+// Write implements io.Writer.
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if len(b.data)+len(p) > b.limit {
+		return 0, errFilesTooLarge
+	}
+	b.data = append(b.data, p...)
+	return len(p), nil
+}
