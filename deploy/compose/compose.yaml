@@ -44,6 +44,18 @@ services:
     ports: ["127.0.0.1:8082:8080"]
     volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n3:/var/lib/granary"]
 
+  # Starts only with COMPOSE_PROFILES=slack. See docs/guides/slack.md.
+  slack:
+    <<: *node
+    profiles: [slack]
+    command: [slack, --server, "http://n1:8080", --public-url, "${SLACK_PUBLIC_URL:-http://127.0.0.1:8080}", --token-file, /etc/granary/slack/api-key, --bot-token-file, /etc/granary/slack/bot-token, --app-token-file, /etc/granary/slack/app-token]
+    environment:
+      SLACK_CHANNELS: ${SLACK_CHANNELS:-}
+    depends_on:
+      n1: {condition: service_healthy}
+    healthcheck: {disable: true}
+    volumes: ["./secrets/slack:/etc/granary/slack:ro"]
+
   postgres:
     image: postgres:17
     restart: unless-stopped

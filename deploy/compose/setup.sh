@@ -17,7 +17,7 @@ esac
 # Containers run as the owner of the files: the current user, or an unprivileged one instead of root.
 user=$(id -u):$(id -g)
 [ "$(id -u)" -ne 0 ] || user=65532:65532
-mkdir -p secrets/nodes secrets/services secrets/authority data/n1 data/n2 data/n3
+mkdir -p secrets/nodes secrets/slack secrets/services secrets/authority data/n1 data/n2 data/n3
 
 granary() {
 	if [ -n "${GRANARY:-}" ]; then
@@ -58,10 +58,12 @@ fi
 [ -e secrets/nodes/master.key ] || granary master-key new secrets/nodes/master.key >/dev/null
 granary token issue --key-file secrets/nodes/signing.key --operator --ttl 8760h >secrets/operator-token
 granary token issue --key-file secrets/nodes/signing.key --tenant "${TENANT:-main}" --role admin --ttl 8760h >secrets/token
+slack=$([ ! -e .env ] || sed -n -e '/^COMPOSE_PROFILES=/p' -e '/^SLACK_/p' .env)
 echo "GRANARY_USER=$user" >.env
+[ -z "$slack" ] || echo "$slack" >>.env
 echo "GRANARY_IMAGE_SUFFIX=$suffix" >>.env
 [ ! -e secrets/qdrant-version ] || echo "QDRANT_VERSION=$(cat secrets/qdrant-version)" >>.env
-[ "$(id -u)" -ne 0 ] || chown -R "$user" secrets/nodes data
+[ "$(id -u)" -ne 0 ] || chown -R "$user" secrets/nodes secrets/slack data
 
 cat <<TEXT
 Back up the secrets directory. Stored data cannot be decrypted without secrets/nodes/master.key.

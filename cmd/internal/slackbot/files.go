@@ -14,21 +14,23 @@ import (
 
 // The limits of AskRequest.attachments.
 const (
-	maxFiles     = 10
+	maxFiles     = 20
 	maxFileBytes = 20 << 20
 	maxNameRunes = 255
 
-	errFilesTooLarge = refusal("over the limit of 10 files with 20 MiB")
+	errFilesTooLarge = refusal("over the limit of 20 files with 20 MiB")
 )
 
 // downloads fetches the files of one question and its thread, and remembers those that it has to leave out.
 type downloads struct {
-	bot          *Bot
-	count, bytes int
-	omitted      []string
+	bot         *Bot
+	attachments []*v1.Attachment
+	bytes       int
+	omitted     []string
 }
 
-func (d *downloads) fetch(ctx context.Context, files []slack.File) (attachments []*v1.Attachment) {
+// fetch adds files. One that the server cannot read fails the question, unless it is from an earlier message.
+func (d *downloads) fetch(ctx context.Context, files []slack.File, isEarlier bool) {
 	for _, file := range files {
 		name := clip.Runes(cmp.Or(file.Name, file.Title, "a file"), maxNameRunes)
 		content, err := d.download(ctx, file)
@@ -42,11 +44,9 @@ func (d *downloads) fetch(ctx context.Context, files []slack.File) (attachments 
 			continue
 		}
 
-		d.count++
 		d.bytes += len(content)
-		attachments = append(attachments, &v1.Attachment{Name: name, Content: content})
+		d.attachments = append(d.attachments, &v1.Attachment{Name: name, Content: content, BestEffort: isEarlier})
 	}
-	return attachments
 }
 
 func (d *downloads) download(ctx context.Context, file slack.File) ([]byte, error) {
@@ -54,7 +54,7 @@ func (d *downloads) download(ctx context.Context, file slack.File) ([]byte, erro
 	switch {
 	case file.IsExternal || address == "":
 		return nil, refusal("Slack does not have its content")
-	case d.count == maxFiles || d.bytes+file.Size > maxFileBytes:
+	case len(d.attachments) == maxFiles || d.bytes+file.Size > maxFileBytes:
 		return nil, errFilesTooLarge
 	case !d.bot.hasScope("files:read"): // Slack would send its sign-in page in place of the file
 		return nil, refusal("I lack the scope files:read")

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"granary.dev/granary/internal/clip"
 )
@@ -56,11 +57,11 @@ func linkTarget(address string) string {
 // cut splits mrkdwn after about n characters, preferably between lines, and not within a link or an entity. A code block
 // is closed, and opened again.
 func cut(text string, n int) (head, rest string) {
-	head = clip.Runes(text, n)
-	if head == text {
+	if utf8.RuneCountInString(text) <= n {
 		return text, ""
 	}
 
+	head = strings.TrimSuffix(clip.Runes(text, n), "…")
 	for _, separator := range []string{"\n", " "} {
 		if at := strings.LastIndex(head, separator); at > len(head)/2 {
 			head = head[:at]

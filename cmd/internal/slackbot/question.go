@@ -74,12 +74,12 @@ func (b *Bot) answer(ctx context.Context, m *slack.Msg, earlier thread) (reply, 
 	answerLog := cmp.Or(assistant.GetAnswerLog(), v1.AnswerLog_ANSWER_LOG_OFF)
 
 	files := &downloads{bot: b}
-	attachments := files.fetch(ctx, m.Files)
+	files.fetch(ctx, m.Files, false)
 	history := b.historyOf(ctx, earlier, m, files)
 
 	answer, err := a.granary.KB(ids[0]).Ask(ctx, question, searchIn(ids), func(r *v1.AskRequest) {
 		r.History = history
-		r.Attachments = attachments
+		r.Attachments = files.attachments
 		r.TimeZone = a.timeZone
 		r.AnnouncedLog = answerLog
 		r.WithAnswerToken = true

@@ -94,11 +94,8 @@ func (b *Bot) historyOf(ctx context.Context, t thread, question *slack.Msg, file
 			continue
 		}
 
-		turns = append(turns, &v1.Turn{
-			Question:    clip.Bytes(text, maxTurnBytes),
-			Answer:      t.replies[m.Timestamp],
-			Attachments: files.fetch(ctx, m.Files),
-		})
+		turns = append(turns, &v1.Turn{Question: clip.Bytes(text, maxTurnBytes), Answer: t.replies[m.Timestamp]})
+		files.fetch(ctx, m.Files, true)
 	}
 
 	slices.Reverse(turns)

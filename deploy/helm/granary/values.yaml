@@ -126,6 +126,20 @@ autoscaler:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 128Mi}
 
+# The Slack bot; see docs/guides/slack.md.
+slack:
+  enabled: false
+  # Secret with the keys "api-key", "bot-token" and "app-token".
+  secretName: granary-slack
+  publicURL: ""  # at which users open Granary, for the links to sources
+  channels: {}  # knowledge bases by channel id, such as C024BE91L: [handbook, faq]
+  # As for the autoscaler.
+  server: ""
+  caSecret: ""
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 1Gi}
+
 service:
   type: ClusterIP
   port: 80

@@ -54,6 +54,7 @@ redis: {enabled: false}
 `,
 	"with Granary's own autoscaler": `
 autoscaler: {enabled: true, hosts: 2-9}
+slack: {enabled: true, publicURL: "https://granary.example.com", channels: {C024BE91L: [handbook, faq]}}
 networkPolicies: {clients: [{podSelector: {matchLabels: {app: web}}}]}
 `,
 	"restored from a backup with backups of its own": `

@@ -131,6 +131,17 @@ func TestABotMessageWithOnlyAnAttachmentIsKept_K7(t *testing.T) {
 	}
 }
 
+func TestTheAnswersOfGranarysBotAreLeftOut_L11(t *testing.T) {
+	messages := thread(epoch, "Ours", "Theirs")
+	messages[1]["blocks"] = []ct.Object{{"type": "section", "block_id": "granary_reply:1577869200.000100"}}
+	messages[2]["blocks"] = []ct.Object{{"type": "section", "block_id": "deploy"}}
+
+	c, items := listAt(t, later, messages)
+	if got := texts(t, c, items[threadPath]); strings.Contains(got, "Ours") || !strings.Contains(got, "Theirs") {
+		t.Errorf("the thread has %s", got)
+	}
+}
+
 func TestChangesOfAnOldThreadChangeItsFingerprint_K7(t *testing.T) {
 	fingerprint := func(messages []ct.Object) string {
 		_, items := listAt(t, later, messages)

@@ -23,6 +23,9 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
         - podSelector: {matchLabels: {{ include "granary.selector" (list $ "autoscaler") | fromYaml | toJson }}}
+        {{- if ($.Values.slack).enabled }}
+        - podSelector: {matchLabels: {{ include "granary.selector" (list $ "slack") | fromYaml | toJson }}}
+        {{- end }}
       {{- end }}
     - ports: [{port: 9464}]
       {{- with $policies.scrapers }}
