@@ -78,7 +78,7 @@ func (env *botEnv) bothNeedThePermission() {
 
 func (env *botEnv) publicResponsesHaveNoHiddenFields() {
 	env.admin("", "kb update legal --hidden-fields cost")
-	env.admin(`{"id": "1", "title": "Stapler", "cost": "sevenpence"}`, "doc import legal - --format jsonl --wait")
+	env.admin(`{"id": "1", "title": "Stapler", "cost": "sevenpence"}`, "doc import legal - --wait")
 
 	const search = "search legal stapler --json"
 	env.expect(env.as(client.ForMember(env.key, "ada@example.com"), search), "sevenpence")

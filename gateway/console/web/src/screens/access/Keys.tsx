@@ -131,7 +131,7 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         <Checkbox
           name="actForMembers"
           label="Can search and ask on behalf of members"
-          description="For a chat bot. It gets only what both the key and the member may see."
+          description="For a chat bot. A member's restricted documents also need “See all documents”."
         />
       </RoleField>
       <NativeSelect
