@@ -63,9 +63,21 @@ func TestInterimAndLocalVectorsAreRankedOnOneScale_N4(t *testing.T) {
 			localDoc{"remote", "one", pipeline.SpaceLocal, 0.3},
 			localDoc{"far", "two", pipeline.SpaceLocal, 0.4},
 			localDoc{"unrelated", "three", pipeline.SpaceLocal, 0.72},
-			localDoc{"interim answer", "four", pipeline.SpaceModel, 0.45},
+			localDoc{"interim answer", "four", pipeline.SpaceModel, 0.35},
 			localDoc{"answer", "five", pipeline.SpaceLocal, 0.93})
 		if want := []string{"answer", "interim answer", "unrelated", "far", "remote"}; !slices.Equal(got, want) {
+			t.Errorf("mode %d: %q, want %q", mode, got, want)
+		}
+	}
+}
+
+func TestANewAnswerIsNotBuriedByOlderDocumentsOnItsSubject_N7(t *testing.T) {
+	for _, mode := range []Mode{ModeVector, ModeHybrid} {
+		got, _ := searchLocal(t, mode, "question",
+			localDoc{"same subject", "one", pipeline.SpaceLocal, 0.91},
+			localDoc{"new answer", "two", pipeline.SpaceModel, 0.47},
+			localDoc{"new and unrelated", "three", pipeline.SpaceModel, 0.2})
+		if want := []string{"new answer", "same subject", "new and unrelated"}; !slices.Equal(got, want) {
 			t.Errorf("mode %d: %q, want %q", mode, got, want)
 		}
 	}
@@ -132,9 +144,13 @@ func TestAFileThatTheQueryNamesRanksFirstWithALocalModel_L9(t *testing.T) {
 	for query, isFirst := range map[string]bool{
 		"What do the garage rules of Oslo say?":          true,
 		"Which rules does the garage have for bicycles?": false,
+		"Rules on parking a bike":                        false,
 	} {
-		if got, _ := searchLocalDocs(t, ModeHybrid, query, docs); (got[0] == docs[0].ID) != isFirst {
-			t.Errorf("%q finds %q", query, got)
+		for space, cosine := range map[pipeline.Space]float64{pipeline.SpaceLocal: 0.74, pipeline.SpaceModel: 0.05} {
+			docs[0].Embeddings[0] = pipeline.Embedding{Space: space, Vectors: [][]float32{withCosine(cosine)}}
+			if got, _ := searchLocalDocs(t, ModeHybrid, query, docs); (got[0] == docs[0].ID) != isFirst {
+				t.Errorf("%q finds %q in space %d", query, got, space)
+			}
 		}
 	}
 }

@@ -9,6 +9,8 @@ type ranker struct {
 	found       []candidate
 	fixedWeight *float64 // of keywords in convex fusion; nil: the candidates decide
 	result      *Result
+
+	raisesInterim bool // see [ranker.comparableSimilarity]
 }
 
 func newRanker(keywords *keywordSearch, exact *exactMatcher, found []candidate, result *Result) *ranker {

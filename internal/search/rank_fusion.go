@@ -7,6 +7,8 @@ const rankOffset = 60
 
 // fuse scores every candidate, and drops those that the search mode excludes.
 func (r *ranker) fuse() {
+	r.raisesInterim = len(r.query.Local.Interim) > 0 && r.hasLocalVectors()
+
 	switch r.result.Plan.Mode {
 	case ModeKeyword:
 		r.found = slices.DeleteFunc(r.found, func(c candidate) bool {
@@ -18,7 +20,7 @@ func (r *ranker) fuse() {
 	case ModeVector:
 		r.found = slices.DeleteFunc(r.found, func(c candidate) bool { return !c.embedded })
 		for i := range r.found {
-			r.found[i].score = r.similarity(&r.found[i])
+			r.found[i].score = r.comparableSimilarity(&r.found[i])
 		}
 	default:
 		r.estimateMissingCosines()
@@ -105,9 +107,9 @@ func (r *ranker) estimateMissingCosines() {
 	sum, n, lowest, known := 0.0, 0, 1.0, false
 	for i := range r.found {
 		if c := &r.found[i]; c.embedded {
-			lowest, known = min(lowest, r.similarity(c)), true
+			lowest, known = min(lowest, r.comparableSimilarity(c)), true
 			if c.bm25 > 0 {
-				sum += r.similarity(c)
+				sum += r.comparableSimilarity(c)
 				n++
 			}
 		}
@@ -138,7 +140,7 @@ func (r *ranker) fuseRanks() {
 	}
 
 	for i := range r.found {
-		r.found[i].score = r.similarity(&r.found[i])
+		r.found[i].score = r.comparableSimilarity(&r.found[i])
 	}
 	order := r.sortCandidates()
 	for i, c := range order {

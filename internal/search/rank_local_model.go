@@ -14,8 +14,8 @@ type LocalModel struct {
 	Interim []pipeline.QueryVector // the query's embeddings by the built-in model; nil: not needed
 }
 
-// The similarities that a local model's [pipeline.CosineScale] is mapped to. They are the cosines
-// of the built-in model for such texts.
+// The similarities that a local model's [pipeline.CosineScale] is mapped to. They are about the cosines
+// of the built-in model for such texts, but see [interimGain].
 const (
 	unrelatedSimilarity = 0.1
 	relatedSimilarity   = 0.5

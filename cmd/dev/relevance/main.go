@@ -39,6 +39,8 @@ type options struct {
 
 	old      string
 	maxFiles int
+
+	interimModel string
 }
 
 // measurement asks the questions of the sets, and prints its tables.
@@ -89,6 +91,7 @@ func parseFlags() (o options) {
 	})
 	flag.StringVar(&o.old, "old", "", "an earlier binary: list what only it has, instead of measuring")
 	flag.IntVar(&o.maxFiles, "files", 100, "with -old, maximum number of files of one type in a folder, evenly spaced")
+	flag.StringVar(&o.interimModel, "interim", "", "folder of a local model: measure interim vectors beside its own")
 	flag.Parse()
 
 	o.folder = flag.Arg(0)
@@ -101,6 +104,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.old != "" {
 		return compareBinaries(ctx, o)
+	}
+	if o.interimModel != "" {
+		return measureInterim(ctx, o)
 	}
 
 	llm := &recordingLLM{}

@@ -13,9 +13,8 @@ export const modes: Record<string, SearchMode> = {
 const fusions: Record<string, Fusion> = { convex: Fusion.CONVEX, rank: Fusion.RECIPROCAL_RANK };
 
 /** The URL parameters of the search options. */
-export const optionNames = "mode fusion weight hits revision user filter recency halflife each popularity group pagesize also".split(
-  " ",
-);
+export const optionNames =
+  "mode fusion weight hits revision user filter recency halflife each popularity group pagesize also".split(" ");
 
 /** Builds a search request from the URL. Unset options default to the knowledge base's settings. */
 export function requestFromUrl(kb: string, address: URLSearchParams, side: Side): SearchRequest {
