@@ -26,7 +26,7 @@ import (
 const minSharedChunks = 10_000
 
 // rankingKind starts the keys. It changes when a release ranks differently, or encodes rankings differently.
-const rankingKind = "ranking 4"
+const rankingKind = "ranking 5"
 
 // ranking is the result of a search without its texts.
 type ranking struct {

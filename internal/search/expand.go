@@ -39,6 +39,10 @@ type alternative struct {
 	phrase string
 	chunks [][]occurrence // by segment; nil: look up words
 
+	// compounds, if set, has the matches of part by segment, and takes the place of words.
+	compounds []compoundMatches
+	part      compoundPart
+
 	isEnglishPlural bool // or singular: it has one word, see [Segment.matchWithoutEnglishStems]
 }
 
@@ -67,10 +71,11 @@ type expansion struct {
 	languages []string             // in which they were analysed
 	terms     []wordTerm           // the words with their alternatives, and then the words that are derived from them
 
-	indexTerms map[string][]string      // see [Result.Expansions]
-	prefixes   []string                 // see [Result.Prefixes]
-	halves     map[string][][2]wordTerm // of the words that are compounds of two others; only for counting
-	unverified bool                     // there were too many texts to read for an alternative
+	indexTerms map[string][]string            // see [Result.Expansions]; without the compounds
+	compounds  map[string][][]compoundMatches // by word, alternative and segment
+	prefixes   []string                       // see [Result.Prefixes]
+	halves     map[string][][2]wordTerm       // of the words that are compounds of two others; only for counting
+	unverified bool                           // there were too many texts to read for an alternative
 }
 
 // expander is the stage that turns the text of a query into an [expansion].
@@ -79,7 +84,8 @@ type expander struct {
 	expansion
 
 	verified       map[phraseKey]verifiedPhrase
-	textsRead      int // to verify them
+	textsRead      int                // to verify them
+	sameWords      map[[2]string]bool // see [expander.isSameWord]
 	cachedStemmers []analysis.Stemmer
 }
 
@@ -224,42 +230,28 @@ func (e *expander) addAlternatives(t *wordTerm, alternatives []alternative) {
 			a.words[i] = compactForms(terms)
 			e.noteExpansion(t.Word, a.words[i])
 		}
+		if a.compounds != nil {
+			put(&e.compounds, t.Word, append(e.compounds[t.Word], a.compounds))
+		}
 	}
 	if alternatives = t.withoutOwnForms(alternatives); len(alternatives) == 0 {
 		return
 	}
 
 	for i, a := range alternatives {
-		key := ""
-		if !e.view.restricted {
-			key = e.mergeKey(t, alternatives[:i+1])
-		}
-
+		key := e.mergeKey(t, alternatives[:i+1])
 		lists := make([]wordList, len(e.view.segs))
 		e.spread(len(lists), func(seg int) { lists[seg] = t.listOf(a, key, seg, &e.view.segs[seg]) })
 		before := t.df
 		for seg, l := range lists {
-			if count := e.countMerged(seg, &l); count > 0 {
-				l.seg, l.share, l.isDisjoint = seg, a.share, true
-				t.lists, t.df = append(t.lists, l), t.df+count
-			}
+			l.seg, l.share, l.isDisjoint = seg, a.share, true
+			t.df += t.addList(l, &e.view.segs[seg])
 		}
 		if t.df > before {
 			e.prefixes = append(e.prefixes, a.prefixes...)
 		}
 	}
 	t.recount(e.view)
-}
-
-// countMerged counts the visible chunks in a result of [wordTerm.listOf].
-func (e *expander) countMerged(seg int, l *wordList) int {
-	switch {
-	case l.list == nil:
-		return 0
-	case e.view.restricted: // the list has no others
-		return postingCount(l.list)
-	}
-	return e.view.segs[seg].countVisible(l)
 }
 
 // recount updates a word that has got further lists.
@@ -270,37 +262,44 @@ func (t *wordTerm) recount(v *View) {
 }
 
 // listOf returns the chunks of a segment that match an alternative and are in none of the word's lists. A frequent
-// word can have hundreds of compounds, so long lists are cached, unless key is "".
+// word can have hundreds of compounds, so long lists are cached for all readers, unless key is "".
 func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordList {
 	d := &s.seg.terms
 	if l, ok := d.cache.merged.get(key); ok {
 		return l
 	}
 
-	// A cached list serves views with other deletions too, so it keeps the deleted chunks.
+	// A cached list serves views with other deletions and masks too, so it keeps all chunks.
 	hidden := s.hiddenChunks()
 	if key != "" {
 		hidden = nil
 	}
 
 	var found []occurrence
-	if a.chunks != nil {
+	switch {
+	case a.chunks != nil:
 		found = slices.Clone(a.chunks[seg])
-	} else {
+	case a.compounds != nil:
+		found = a.compounds[seg].occurrences(hidden)
+	default:
 		found = a.matchIn(s.seg, hidden)
 	}
 
 	long := len(found) >= minCachedPostings
-	for i := range t.lists {
-		if l := &t.lists[i]; l.seg == seg {
-			found = l.removeFrom(found)
+	for _, lists := range [...][]wordList{t.lists, t.hiddenLists} {
+		for i := range lists {
+			if l := &lists[i]; l.seg == seg {
+				found = l.removeFrom(found)
+			}
 		}
 	}
-
-	l := encodeList(found)
-	if long && key != "" {
-		d.cache.merged.put(key, l, len(key)+l.bytes(), len(d.postings)/mergedListsShare)
+	if !long || key == "" {
+		return encodeList(found)
 	}
+
+	x := s.seg.newListIndex(shrinkToFit(appendPostings(make([]byte, 0, 2*len(found)), found)))
+	l := wordList{list: x.list, skips: x.skips, index: x}
+	d.cache.merged.put(key, l, len(key)+cap(x.list)+x.bytes(), len(d.postings)/mergedListsShare)
 	return l
 }
 
@@ -308,25 +307,26 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 // if the list depends on more than the segment.
 func (e *expander) mergeKey(t *wordTerm, alternatives []alternative) string {
 	key := append(make([]byte, 0, 256), t.Word...)
-	key = strconv.AppendBool(key, t.Unfinished)
+	key = strconv.AppendBool(strconv.AppendBool(key, t.hasPrefixMatches), t.Prefix)
 
 	// The separators do not occur in UTF-8.
-	add := func(word forms) {
+	add := func(word forms, assumed analysis.Languages) {
 		key = append(key, 0xff)
 		for _, f := range word {
 			key = append(append(key, f.Term...), 0xfe)
-			key = binary.LittleEndian.AppendUint32(key, uint32(assuming(e.assumed, f).Languages))
+			key = binary.LittleEndian.AppendUint32(key, uint32(assuming(assumed, f).Languages))
 		}
 	}
 
-	add(t.Forms)
+	add(t.Forms, e.assumed)
 	for _, a := range alternatives {
 		if a.phrase != "" || a.chunks != nil {
 			return ""
 		}
-		key = append(key, 0xfd)
+		flags := flagIf(a.isEnglishPlural, 1) | flagIf(a.part.isUnfinished, 2) | flagIf(a.part.assumesEnglish, 4)
+		key = append(append(key, 0xfd, byte(flags)), a.part.word...)
 		for _, word := range a.words {
-			add(word)
+			add(word, 0)
 		}
 		for _, prefix := range a.prefixes {
 			key = append(append(key, 0xfc), prefix...)

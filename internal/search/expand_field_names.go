@@ -99,6 +99,8 @@ func (f *namedField) match() [][]occurrence {
 		}
 	}
 
+	f.addCompounds(candidates)
+
 	found := make([][]occurrence, len(candidates))
 	for seg, chunks := range candidates {
 		s := f.view.segs[seg].seg
@@ -113,6 +115,23 @@ func (f *namedField) match() [][]occurrence {
 		}
 	}
 	return found
+}
+
+// addCompounds lets values match by the compounds in some chunks.
+func (f *namedField) addCompounds(candidates []bitmap) {
+	if len(f.compounds) == 0 {
+		return
+	}
+
+	var docs []docRef
+	for seg, chunks := range candidates {
+		for c, ok := chunks.next(0); ok; c, ok = chunks.next(c + 1) {
+			if f.isAllowed(seg, c) {
+				docs = append(docs, docRef{seg, f.view.segs[seg].seg.docOf(c)})
+			}
+		}
+	}
+	f.values.Expansions = f.termsIn(f.view, slices.Compact(docs))
 }
 
 // valueMatch says how well a value matches, as a term frequency. So "size 42" ranks 42 above 42.5.

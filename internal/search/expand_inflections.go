@@ -18,7 +18,7 @@ func (e *expander) pluralAlternatives(t *wordTerm) []alternative {
 
 	var terms forms
 	for _, other := range analysis.SingularsAndPlurals(t.Word) {
-		if e.startsWord(other) { // most are no words, and a catalog has records in the languages of many stemmers
+		if e.startsExactWord(other) { // most are no words, and a catalog has records in the languages of many stemmers
 			terms = e.ownTerms(terms, other, true, isNotEnglish)
 		}
 	}
@@ -29,6 +29,22 @@ func (e *expander) pluralAlternatives(t *wordTerm) []alternative {
 		return nil
 	}
 	return []alternative{{words: []forms{terms}, share: inflectionShare, isEnglishPlural: true}}
+}
+
+// startsExactWord is like [scope.startsWord] for texts alone, and for the same accents. It takes two lookups in each
+// segment, instead of three for each letter.
+func (sc *scope) startsExactWord(prefix string) bool {
+	for _, start := range [...]string{string(analysis.MarkSpelling) + prefix, prefix} {
+		for seg := range sc.view.segs {
+			d := &sc.view.segs[seg].seg.terms
+			for at := range d.withPrefix(start) {
+				if sc.isSpellingVisible(seg, d.list(at)) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // hasDoubtfulLanguages reports whether [Segment.mayLackEnglishStems] may be true of any chunk.

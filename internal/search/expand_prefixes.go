@@ -22,12 +22,10 @@ func (e *expander) addPrefixMatches(t *wordTerm) {
 	for seg := range e.view.segs {
 		s := &e.view.segs[seg]
 		l := s.seg.prefixPostings(t.Word, own, key)
-		if count := s.countVisible(&l); count > 0 {
-			l.seg, l.share = seg, share
-			t.lists = append(t.lists, l)
-			t.df += count
-		}
+		l.seg, l.share = seg, share
+		t.df += t.addList(l, s)
 	}
+	t.hasPrefixMatches = true
 
 	isNamed := make(map[docRef]bool, len(t.named))
 	for _, n := range t.named {

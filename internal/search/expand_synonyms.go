@@ -183,5 +183,16 @@ func (e *expander) isSameWord(typed, word string) bool {
 	if len(typed) < 3 || len(word) < 3 || typed[:3] != word[:3] {
 		return false
 	}
-	return slices.ContainsFunc(e.stemmers(), func(s analysis.Stemmer) bool { return s.Stem(typed) == s.Stem(word) })
+
+	// The texts that are read for a phrase repeat their words, and an index may have many stemmers.
+	pair := [2]string{typed, word}
+	isSame, known := e.sameWords[pair]
+	if !known {
+		isSame = slices.ContainsFunc(
+			e.stemmers(),
+			func(s analysis.Stemmer) bool { return s.Stem(typed) == s.Stem(word) },
+		)
+		put(&e.sameWords, pair, isSame)
+	}
+	return isSame
 }

@@ -24,6 +24,21 @@ type wordTerm struct {
 	idf   float64
 	lists []wordList
 	named []namedDoc
+
+	// The lists of alternatives omit the chunks of earlier lists. Readers share them, so that must include
+	// the lists in which this reader sees nothing.
+	hiddenLists      []wordList
+	hasPrefixMatches bool // see [expander.addPrefixMatches]
+}
+
+// addList adds a list of a segment, and returns the number of its visible chunks.
+func (t *wordTerm) addList(l wordList, s *segView) (visible int) {
+	if visible = s.countVisible(&l); visible > 0 {
+		t.lists = append(t.lists, l)
+	} else if postingCount(l.list) > 0 {
+		t.hiddenLists = append(t.hiddenLists, l)
+	}
+	return visible
 }
 
 // wordList is a posting list that a query word matches in one segment.
@@ -38,7 +53,7 @@ type wordList struct {
 
 	// Faster ways to read a long list. Each may be nil.
 	skips   []skip
-	index   *listIndex // of a term
+	index   *listIndex // of a term or of a cached alternative
 	dense   []uint8    // of a frequent term: its frequency in each chunk
 	members bitmap     // of a frequent prefix
 }
@@ -84,16 +99,15 @@ func (t *wordTerm) addSegment(at int, s *segView, f analysis.Form) {
 			break
 		}
 		l := s.seg.postingsIn(i, f)
-		count := s.countVisible(&l)
+		l.seg, l.share, l.languages = at, f.Share, f.Languages
+		count := t.addList(l, s)
 		if count == 0 {
 			continue
 		}
 
-		l.seg, l.share, l.languages = at, f.Share, f.Languages
 		if isMostlyHidden := count*selectiveFilter < postingCount(l.list); l.index != nil && !isMostlyHidden {
-			l.dense = s.seg.frequenciesOf(l.index)
+			t.lists[len(t.lists)-1].dense = s.seg.frequenciesOf(l.index)
 		}
-		t.lists = append(t.lists, l)
 		if f.Share > 1-analysis.FoldedShare { // skip the exact spelling: the folded term's count includes it
 			t.df += count
 		}
@@ -164,6 +178,24 @@ func (s *scorer) add(list []byte) {
 		scores[chunk] = score
 		block := uint(chunk) / blockChunks
 		maxima[block] = max(maxima[block], math.Float32bits(score))
+	}
+}
+
+// addDense adds a term by its frequency in each chunk. It skips the blocks without an allowed chunk.
+func (s *scorer) addDense(frequencies []uint8, allowed bitmap) {
+	if allowed == nil {
+		simd.AddBM25(s.scores, s.maxima, frequencies, s.lengths, s.term)
+		return
+	}
+
+	for block := 0; block < len(allowed); block++ {
+		first := block
+		for block < len(allowed) && allowed[block] != 0 {
+			block++
+		}
+		if from, to := first*blockChunks, min(len(s.scores), block*blockChunks); from < to {
+			simd.AddBM25(s.scores[from:to], s.maxima[first:], frequencies[from:], s.lengths[from:], s.term)
+		}
 	}
 }
 

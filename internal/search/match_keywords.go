@@ -34,7 +34,7 @@ func newKeywordSearch(sc *scope, expanded *expansion, plan *Plan) *keywordSearch
 	k.terms, k.bound = weighTerms(terms, k.named.lift)
 
 	k.words = sc.scoreWords(k.terms, sc.averageLength())
-	if sc.count < sc.chunks/selectiveFilter {
+	if sc.count < sc.view.chunks/selectiveFilter || sc.skipsManyBlocks() {
 		k.words.restrictTo(sc.allowed)
 	}
 	return k
@@ -50,7 +50,7 @@ func (k *keywordSearch) describe(to *Result) {
 		return
 	}
 
-	to.matches = k.named
+	to.matches, to.expansion = k.named, k.expansion
 	to.Expansions, to.Prefixes = k.expansion.indexTerms, k.expansion.prefixes
 	to.words, to.languages = k.expansion.words, k.expansion.languages
 
@@ -64,6 +64,20 @@ func (k *keywordSearch) describe(to *Result) {
 // selectiveFilter is by how much a filter must reduce the chunks, so that testing each posting against it costs
 // less than the scores that this saves.
 const selectiveFilter = 8
+
+// skipsManyBlocks reports whether a quarter of the blocks have no allowed chunk, as when long documents are hidden.
+// Their postings can be skipped without a test for each.
+func (sc *scope) skipsManyBlocks() bool {
+	empty := 0
+	for _, allowed := range sc.allowed {
+		for _, block := range allowed {
+			if block == 0 {
+				empty++
+			}
+		}
+	}
+	return 4*empty > sc.view.chunks/blockChunks
+}
 
 // bestByWords returns the best chunks by BM25. The fewer it asks for, the more postings are skipped.
 func (k *keywordSearch) bestByWords(ctx context.Context) ([]scoredChunk, error) {

@@ -78,6 +78,7 @@ func (x *exactMatcher) matchRows(chunk uint32) (rowMatch, bool) {
 		for ; len(lists) > 0 && lists[0].word == i; lists = lists[1:] {
 			banks[lists[0].bank] |= frequencyIn(lists[0].list, lists[0].skips, local)
 		}
+		x.addRowsOfCompounds(&banks, &x.keywords.terms[i], chunk)
 		t, inCells := &x.keywords.terms[i], banks != [maxBanks]uint32{}
 		if !inCells && !x.view.contains(t, seg, local) {
 			continue
@@ -102,6 +103,24 @@ func (x *exactMatcher) matchRows(chunk uint32) (rowMatch, bool) {
 	m.inRow, m.words = m.inRow+float64(weights[best]), int(words[best])
 	x.rows.matches[chunk] = m
 	return m, true
+}
+
+// addRowsOfCompounds adds the rows of a chunk that have a compound with a word.
+func (x *exactMatcher) addRowsOfCompounds(banks *[maxBanks]uint32, t *wordTerm, chunk uint32) {
+	expanded := x.keywords.expansion
+	if expanded.compounds[t.Word] == nil || !x.view.hasInText(t, chunk) {
+		return
+	}
+
+	s := x.view.segmentOf(chunk)
+	d := &s.seg.terms
+	for _, term := range expanded.compoundsIn(x.view, docRef(x.view.documentOf(chunk)), t.Word) {
+		for at, bank := range d.withPrefix(rowPrefix(term)) {
+			if len(bank) == 1 && bank[0] < maxBanks {
+				banks[bank[0]] |= frequencyIn(d.list(at), d.skipsOf(at), chunk-s.base)
+			}
+		}
+	}
 }
 
 // rowLists returns the row terms of the query words in a segment.

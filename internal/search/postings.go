@@ -130,6 +130,7 @@ type termCache struct {
 
 	compoundsOnce, tablesOnce sync.Once
 	compounds                 compoundIndex
+	compoundMatches           boundedCache[compoundPart, compoundMatches]
 	tables                    bitmap // chunks that contain a table
 }
 
@@ -141,11 +142,12 @@ func (d *termDict) cachedBytes() int64 {
 	}
 
 	// The counter goes on when the arrays have reached their limit.
-	return min(d.cache.frequencyBytes.Load(), int64(len(d.postings))) + d.cache.merged.size() + d.cache.lists.size()
+	frequencies := min(d.cache.frequencyBytes.Load(), int64(len(d.postings)))
+	return frequencies + d.cache.merged.size() + d.cache.lists.size() + d.cache.compoundMatches.size()
 }
 
 // mergedListsShare limits the merged lists of a segment to this fraction of its postings.
-const mergedListsShare = 8
+const mergedListsShare = 4
 
 // A term is dense if one in denseShare chunks of a large segment has it. A few such terms are most of the postings
 // that searches read.

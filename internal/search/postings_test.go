@@ -42,3 +42,25 @@ func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 		}
 	}
 }
+
+func TestADenseTermScoresTheBlocksWithAnAllowedChunk_C5(t *testing.T) {
+	const chunks = 5*blockChunks + 7
+	allowed, term := bitmap{0, 1, 1 << 63, 0, 0, 2}, simd.BM25{Weight: 1, Fixed: 1, PerTerm: 1}
+	s := scorer{make([]float32, chunks), make([]uint32, len(allowed)), make([]uint16, chunks), term}
+
+	frequencies := make([]uint8, chunks)
+	for c := range frequencies {
+		frequencies[c], s.lengths[c] = uint8(1+c%5), uint16(c)
+	}
+	s.addDense(frequencies, allowed)
+
+	for c, got := range s.scores {
+		want := float32(0)
+		if allowed[c/blockChunks] != 0 {
+			want = term.Score(float32(frequencies[c]), s.lengths[c])
+		}
+		if got != want || math.Float32bits(got) > s.maxima[c/blockChunks] {
+			t.Fatalf("chunk %d has the score %v, want %v", c, got, want)
+		}
+	}
+}

@@ -91,7 +91,7 @@ func (s *segmentScores) readWord() {
 
 		switch {
 		case l.isVectorized():
-			simd.AddBM25(s.scores, s.maxima, l.dense, s.lengths, s.term)
+			s.addDense(l.dense, s.only)
 		case s.only == nil:
 			s.add(l.list)
 		default:

@@ -154,6 +154,7 @@ type Result struct {
 	scale         pipeline.CosineScale // of the local model, if there is one
 	view          *View                // the view that was searched
 	words         []analysis.QueryTerm // the analysed query
+	expansion     *expansion           // nil: no analysis
 	languages     []string             // in which words were analysed; nil: no analysis
 }
 

@@ -131,6 +131,7 @@ func (r *pageRun) buildPage(ctx context.Context) (Result, error) {
 		out = *r.ranked
 	}
 	out.Hits = hits
+	out.addCompoundsOfHits()
 	out.Page = &r.page
 	out.LowConfidence = out.LowConfidence && r.page.Matching == MatchBestHits
 	return out, nil

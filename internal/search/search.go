@@ -23,6 +23,8 @@ func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	if err := v.Err(); err != nil {
 		return Result{}, err
 	}
+
+	result.addCompoundsOfHits()
 	return *result, nil
 }
 

@@ -148,7 +148,8 @@ func (w *headWriter) vectorSets(sets []vectorSet) {
 // compoundingTerms returns the stored form of [compoundIndex.among]. It spares the first search after a load from
 // reading the posting list of every spelling.
 func (s *Segment) compoundingTerms() (stored []byte) {
-	c := compoundIndex{chunks: s.compoundingChunks()}
+	var c compoundIndex
+	c.chunks, _ = s.compoundingChunks()
 	if c.chunks == nil {
 		return nil
 	}

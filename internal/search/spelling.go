@@ -260,21 +260,31 @@ func (sp *speller) spellingsNear(word string, edits int, anyInitial bool) []stri
 // inflectionsNear returns the words of visible documents whose stem is one edit from that of word:
 // "librarey" for "libraries".
 func (sp *speller) inflectionsNear(word string) (found []string) {
+	// Most languages agree on the stem, and then share one walk of the dictionary.
+	languagesOf := make(map[string][]string)
 	for j := range sp.stemmers() {
 		s := &sp.cachedStemmers[j]
-		stem := s.Stem(word)
-		if utf8.RuneCountInString(stem) < stemTypoLetters {
-			continue
+		if stem := s.Stem(word); utf8.RuneCountInString(stem) >= stemTypoLetters {
+			languagesOf[stem] = append(languagesOf[stem], s.Language)
 		}
-		for i := range sp.view.segs {
-			d := &sp.view.segs[i].seg.terms
+	}
+
+	found = sp.wordsOfSegments(func(i int) (found []string) {
+		var stemmers stemmerCache
+		d := &sp.view.segs[i].seg.terms
+		for stem, languages := range languagesOf {
 			for at := range d.near("", stem, 1, false, sp.view.segs[i].visibleTerms()) {
-				if sp.isVisible(i, d.list(at)) {
-					found = sp.appendInflections(found, i, string(d.term(at)), s, word)
+				if !sp.isVisible(i, d.list(at)) {
+					continue
+				}
+				for _, language := range languages {
+					found = sp.appendInflections(found, i, string(d.term(at)), stemmers.of(language), word)
 				}
 			}
 		}
-	}
+		return found
+	})
+
 	if len(found) == 0 && strings.HasSuffix(word, "s") && len(word) > analysis.MinTypoLetters+1 {
 		return sp.spellingsNear(word[:len(word)-1], 1, false)
 	}

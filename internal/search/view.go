@@ -19,7 +19,6 @@ type View struct {
 	revision  uint64
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
-	compounds *boundedCache[string, forms] // see [expander.compoundTerms]
 	liveOnly  *liveView
 
 	restricted    bool // see [View.Restrict]
@@ -141,7 +140,7 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 
 // layOut assigns each segment its base and computes the totals that searches need.
 func (v *View) layOut() {
-	v.chunks, v.total, v.languages, v.compounds = 0, 0, nil, new(boundedCache[string, forms])
+	v.chunks, v.total, v.languages = 0, 0, nil
 	v.liveOnly = new(liveView)
 	for i := range v.segs {
 		sv := &v.segs[i]

@@ -1,6 +1,6 @@
 // Package english stems ASCII English words with the Porter2 algorithm, in the revision that the
 // index has always used. It gives the same stems as the Snowball library and is several times as
-// fast, which matters for every query, highlight and document.
+// fast, which matters for every query, highlight and document. It also knows frequent English words.
 package english
 
 import "strings"
