@@ -57,6 +57,7 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 		}
 		if record != nil {
 			hit.Record, hit.RecordJson = record.object, record.json
+			q.recordBytes += record.bytes
 		}
 		out = append(out, q.fields.Apply(hit))
 	}
@@ -118,7 +119,7 @@ func (q *Query) loadPassages(ctx context.Context, found []search.Hit) ([]string,
 		for i, h := range part {
 			refs[i] = storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}
 		}
-		rows, err := q.readChunks(ctx, refs)
+		rows, err := q.peekChunks(ctx, refs)
 		switch {
 		case err != nil && q.request.GetAllowStale() && ctx.Err() == nil:
 			q.status.partial = true
@@ -127,7 +128,7 @@ func (q *Query) loadPassages(ctx context.Context, found []search.Hit) ([]string,
 			return nil, textsError()
 		}
 		for _, ref := range refs {
-			out = append(out, strings.Join(append(rows[ref].Headings, rows[ref].Text), "\n"))
+			out = append(out, strings.Join(append(slices.Clip(rows[ref].Headings), rows[ref].Text), "\n"))
 		}
 	}
 	return out, nil

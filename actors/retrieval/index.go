@@ -59,6 +59,8 @@ func (ds *Documents) Load(id string) *kb.Document {
 // loader returns [Documents.Load] for one goroutine. It remembers its first results until the documents change, because a
 // search checks each hit several times, and a large knowledge base decodes a document for each lookup.
 func (ds *Documents) loader() func(id string) *kb.Document {
+	const maxRemembered = 128 // the hits of a long page
+
 	var view *kb.View
 	found := make([]*kb.Document, 0, 16)
 	return func(id string) *kb.Document {
@@ -69,7 +71,7 @@ func (ds *Documents) loader() func(id string) *kb.Document {
 			return found[at]
 		}
 		d := ds.Load(id)
-		if d != nil && len(found) < cap(found) {
+		if d != nil && len(found) < maxRemembered {
 			found = append(found, d)
 		}
 		return d

@@ -33,6 +33,7 @@ type Query struct {
 	trace   trace
 
 	highlighter *highlight.Highlighter
+	recordBytes int          // of the records in the hits
 	seen        []search.Hit // that earlier pages have returned
 	signals     []*nodev1.HitSignals
 }

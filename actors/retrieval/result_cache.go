@@ -147,8 +147,39 @@ func (q *Query) cacheResult(
 		size += 32 * len(terms)
 	}
 	if withResponse {
-		a.response, size = out, size+proto.Size(out)+hitBytes*(1+len(shown))
+		a.response, size = out, size+responseBytes(out)+q.recordBytes
 	}
 	q.target.Results.Put(a, size, key...)
 	return a.found
+}
+
+// responseBytes estimates the memory of a response without its records. [proto.Size] reads maps by reflection, and
+// would take almost as long as sending the response.
+func responseBytes(out *granaryv1.SearchResponse) int {
+	size := hitBytes + len(out.GetMessage()) + len(out.GetNextPageToken()) + sizeOfAll(out.GetFacets())
+	size += len(out.GetCorrectedQuery()) + sizeOfAll(out.GetUnknownKeys()) + sizeOfAll(out.GetContext())
+
+	for _, h := range out.GetHits() {
+		size += hitBytes + len(h.GetText()) + len(h.GetSnippetHtml()) + len(h.GetTitle()) + len(h.GetSourceUrl())
+		size += sizeOfAll(h.GetBefore()) + sizeOfAll(h.GetAfter()) + sizeOfAll(h.GetLinks())
+		size += sizeOfAll(h.GetHighlights()) + sizeOfAll(h.GetSections())
+
+		for _, heading := range h.GetHeadings() {
+			size += len(heading)
+		}
+		for key, value := range h.GetMetadata() {
+			size += len(key) + len(value)
+		}
+		for key, value := range h.GetTypedMetadata() {
+			size += len(key) + proto.Size(value)
+		}
+	}
+	return size
+}
+
+func sizeOfAll[M proto.Message](messages []M) (size int) {
+	for _, m := range messages {
+		size += proto.Size(m)
+	}
+	return size
 }

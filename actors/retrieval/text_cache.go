@@ -132,8 +132,8 @@ func (c *TextCache) begin() textSession {
 	return textSession{c, c.blocks.Version()}
 }
 
-// find returns a cached chunk, or nil.
-func (s textSession) find(ref storeapi.ChunkRef) *cachedChunk {
+// peek returns a cached chunk, or nil.
+func (s textSession) peek(ref storeapi.ChunkRef) *cachedChunk {
 	if s.cache == nil {
 		return nil
 	}
@@ -141,7 +141,12 @@ func (s textSession) find(ref storeapi.ChunkRef) *cachedChunk {
 	if ref.Ordinal%blockChunks >= len(block.chunks) {
 		return nil
 	}
-	t := block.chunks[ref.Ordinal%blockChunks]
+	return block.chunks[ref.Ordinal%blockChunks]
+}
+
+// find is like peek for a chunk that will be highlighted.
+func (s textSession) find(ref storeapi.ChunkRef) *cachedChunk {
+	t := s.peek(ref)
 	if t == nil || t.passage != nil || t.uses.Add(1) != prepareAfterUses {
 		return t
 	}

@@ -2,6 +2,7 @@ package retrieval
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"granary.dev/granary/internal/cache"
@@ -49,6 +50,29 @@ func (q *Query) loadTexts(ctx context.Context, refs []storeapi.ChunkRef) (map[st
 		q.prefetch(ctx, blocks)
 	}
 	return rows, nil
+}
+
+// peekChunks returns chunks from the cache or the store. It caches none, because most will never be shown.
+func (q *Query) peekChunks(
+	ctx context.Context,
+	refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+	rows := make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
+	var missing []storeapi.ChunkRef
+	for _, ref := range refs {
+		if t := q.texts.peek(ref); t != nil {
+			rows[ref] = t.Chunk
+		} else {
+			missing = append(missing, ref)
+		}
+	}
+	if len(missing) == 0 {
+		return rows, nil
+	}
+
+	read, err := q.readChunks(ctx, missing)
+	maps.Copy(rows, read)
+	return rows, err
 }
 
 // shouldPrefetch counts the misses of a search. It reports whether the index is busy, and all of its chunks fit

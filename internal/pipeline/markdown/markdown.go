@@ -56,14 +56,14 @@ type block struct {
 	continued bool // it began before start
 }
 
-var layoutEntry = regexp.MustCompile(`[A-Za-z]\d*`)
-
 // blocksOf returns the blocks of a chunk.
 func blocksOf(c pipeline.Chunk) (out []block) {
 	layout, _, _ := strings.Cut(c.Layout, " ") // see SetAnchors
-	for _, entry := range layoutEntry.FindAllString(layout, -1) {
-		offset, err := strconv.Atoi(entry[1:])
-		out = append(out, block{letter: entry[0], start: c.Start + min(offset, c.End-c.Start), continued: err != nil})
+	for at := range len(layout) {              // each entry is a letter, and perhaps an offset
+		if letter, rest := layout[at], layout[at+1:]; letter|0x20 >= 'a' && letter|0x20 <= 'z' {
+			offset, err := strconv.Atoi(rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))])
+			out = append(out, block{letter: letter, start: c.Start + min(offset, c.End-c.Start), continued: err != nil})
+		}
 	}
 	if len(out) > 0 {
 		return out
