@@ -19,15 +19,16 @@ type weightedChunk struct {
 
 func (col *collector) newWeightedTop() *topk.Distinct[weightedChunk] {
 	return topk.NewDistinct(col.query.TopN, func(a, b weightedChunk) int {
-		if a.weighted != b.weighted {
-			return cmp.Compare(b.weighted, a.weighted)
+		if order := cmp.Or(cmp.Compare(b.weighted, a.weighted), cmp.Compare(b.score, a.score)); order != 0 {
+			return order
 		}
 		return col.view.compareChunks(a.chunk, b.chunk)
 	})
 }
 
 func (col *collector) offerWeighted(top *topk.Distinct[weightedChunk], d documentRef, c scoredChunk) {
-	top.Add(weightedChunk{c, float64(c.score) * col.popularity.factor(d)}, col.groups.of(d))
+	score := min(float64(c.score), col.keywords.bound) // as in [keywordSearch.keywordScore]
+	top.Add(weightedChunk{c, score * col.popularity.factor(d)}, col.groups.of(d))
 }
 
 // addByFields extends the best chunks by BM25 with those that lead once popularity and groups count.

@@ -21,10 +21,12 @@ type popularityScale struct {
 	weight      float64
 }
 
-// The levels of popularity reach up to 1. None is 0, which at full weight would erase the relevance.
+// No level of popularity is 0, which at full weight would erase the relevance. None is 1 either, so that exact names
+// have room above the most popular match, and keep their order there.
 const (
 	missingLevel = 0.001
 	lowestLevel  = 0.01
+	highestLevel = 0.999
 )
 
 // newPopularityScale returns nil if popularity is off, or no allowed document has a value.
@@ -62,9 +64,9 @@ func (p *popularityScale) level(d documentRef) float64 {
 	case math.IsNaN(value):
 		return missingLevel
 	case value == p.best: // which may also be the worst
-		return 1
+		return highestLevel
 	default:
-		return interpolate(lowestLevel, 1, (value-p.worst)/(p.best-p.worst))
+		return interpolate(lowestLevel, highestLevel, (value-p.worst)/(p.best-p.worst))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
 
@@ -57,6 +58,22 @@ func TestPopularityOrdersSimilarMatchesBelowAnExactName_L7(t *testing.T) {
 				t.Errorf("%q at %v: got %s, want %s", c.query.Text, weight, got, c.want)
 			}
 		}
+	}
+}
+
+func TestNamesakesAreOrderedByPopularityAboveAFullScore_L7(t *testing.T) {
+	docs := []search.SegmentDoc{sold("city", "New York", "8000000")}
+	for i := range 5 {
+		docs = append(docs, sold(strconv.Itoa(i), "York", strconv.Itoa(100*i)))
+	}
+	for i := range docs {
+		docs[i].Name = docs[i].Title
+		docs[i].Chunks = []pipeline.Chunk{{Text: strings.Repeat("York ", 50)}}
+	}
+
+	v, q := indexInBatches(t, docs, 3).View(), search.Query{Text: "york", Popularity: bySales}
+	if got := orderOf(t, v, q); got != "4 3 2 1 0 city" || find(t, v, q).Hits[5].Parts.Keyword != 1 {
+		t.Errorf("%s: %+v", got, find(t, v, q).Hits)
 	}
 }
 

@@ -96,6 +96,8 @@ class Client(unittest.TestCase):
         second = self.granary.search(kbs, "pump", page_size=1, page_token=first.next_page_token)
         self.assertEqual([hit.knowledge_base_id for hit in [*first, *second]], ["right", "left"])
         self.assertEqual((first[0].typed_metadata["due"].time, second.next_page_token), (midnight, ""))
+        grouped = self.granary.kb("left").search("pump", group_by="due", popularity_field="sales")
+        self.assertEqual((grouped[0].group[:10], grouped.unknown_keys[0].key), ("2024-03-14", "sales"))
 
     def test_lists_facets_suggestions_and_own_chunks_l5(self) -> None:
         kb = self.granary.create_kb("facets")

@@ -180,6 +180,8 @@ test("L5: several knowledge bases are searched in pages, and hits are JSON", asy
     assert.equal(JSON.parse(JSON.stringify(added))[0].document.version, 1);
   }
   const kbs = { "js-left": 1, "js-right": 2, "js-missing": 1 };
+  const byFields = await granary.search(kbs, "pump", { groupBy: "product", popularityField: "sales" });
+  assert.match(byFields.message, /"product".*"sales"/);
   const first = await granary.search(kbs, "pump", { pageSize: 1, recencyWeight: 0.5 });
   const second = await granary.search(kbs, "pump", { pageSize: 1, pageToken: first.nextPageToken });
   const hits = JSON.parse(JSON.stringify([...first, ...second]));

@@ -320,6 +320,11 @@ func searchVariants(env *tenantEnv) (out []*granaryv1.SearchRequest) {
 		},
 		&granaryv1.SearchRequest{
 			KnowledgeBase: env.kb,
+			Facets:        []*granaryv1.FacetRequest{{Field: "*"}},
+			Retrieval:     &granaryv1.RetrievalConfig{GroupBy: new("name")},
+		},
+		&granaryv1.SearchRequest{
+			KnowledgeBase: env.kb,
 			Sort:          []string{"metadata.name desc"},
 			Facets:        []*granaryv1.FacetRequest{{Field: "*"}},
 			PageSize:      2,

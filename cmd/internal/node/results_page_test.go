@@ -279,6 +279,26 @@ func TestResultsPagesWorkWithQdrantAndAReranker_L7(t *testing.T) {
 		t.Error("no page was reranked")
 	}
 
+	// The candidates span too few groups, so Qdrant is asked again.
+	grouped := ok(env.server.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "north",
+		Query:         "item",
+		Filter:        `metadata : "brand"`,
+		Retrieval: &granaryv1.RetrievalConfig{
+			Mode:            granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(),
+			Candidates:      new(int32(10)),
+			GroupBy:         new("brand"),
+			PopularityField: new("price"),
+		},
+	}))(t).GetHits()
+	groups := make(map[string]bool)
+	for _, h := range grouped {
+		groups[h.GetGroup()] = true
+	}
+	if len(groups) < 2 || len(groups) != len(grouped) || grouped[0].GetParts().GetPopularity() == 0 {
+		t.Errorf("one hit for each brand: %v", grouped)
+	}
+
 	// No product has these words, so the matches are the best hits.
 	first, names := env.readPages(env.server.Clients, &granaryv1.SearchRequest{
 		KnowledgeBase: "north",

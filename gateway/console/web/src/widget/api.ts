@@ -16,6 +16,7 @@ export interface Hit extends Source, Matched {
   verified?: boolean;
   origin?: string;
   score?: number;
+  parts?: { popularity?: number };
   figure?: { id: string; descriptionStart?: number };
   time?: TimeRange;
   sections?: { start?: number; bodyStart?: number; anchor?: string }[];

@@ -34,7 +34,7 @@ const retrieval = { topN: 20, maxPerDocument: 6 };
 const interimRetrieval = { ...retrieval, mode: "SEARCH_MODE_KEYWORD", rerank: false };
 /** What the results show, and what a page needs to open one in the event granary-open. */
 const fields = [
-  ...["displayName", "title", "headings", "text", "highlights", "sections", "mediaType", "figure", "time"],
+  ...["displayName", "title", "headings", "text", "highlights", "sections", "mediaType", "figure", "time", "parts"],
   ...["version", "chunk", "start", "end", "page", "sourceUrl", "origin", "metadata", "record"],
 ];
 

@@ -89,7 +89,9 @@ export function pagesOf(hits: Hit[], doubtful: boolean, query: string): Section[
   for (const hit of hits) {
     const sections = sectionsOf(hit);
     const matches = sections[0]?.matches ?? -1;
-    if (matches < needed || (hit.score ?? 0) < best * (matches ? cutoff.withWords : cutoff.withoutWords)) continue;
+    // An unpopular hit comes later, but is no worse a match.
+    const relevance = (hit.score ?? 0) / (hit.parts?.popularity ?? 1);
+    if (matches < needed || relevance < best * (matches ? cutoff.withWords : cutoff.withoutWords)) continue;
     const page = pages.get(hit.document) ?? [];
     pages.set(hit.document, page);
     for (const section of matches ? sections.filter((each) => each.matches === matches) : sections.slice(0, 1)) {
