@@ -46,7 +46,11 @@ services:
 
   # Starts only with COMPOSE_PROFILES=slack. See docs/guides/slack.md.
   slack:
-    <<: *node
+    <<: *other
+    image: ${GRANARY_IMAGE:-granary}${GRANARY_IMAGE_SUFFIX:-}
+    user: ${GRANARY_USER:?run ./setup.sh first}
+    read_only: true
+    stop_grace_period: 30s
     profiles: [slack]
     command: [slack, --server, "http://n1:8080", --public-url, "${SLACK_PUBLIC_URL:-http://127.0.0.1:8080}", --token-file, /etc/granary/slack/api-key, --bot-token-file, /etc/granary/slack/bot-token, --app-token-file, /etc/granary/slack/app-token]
     environment:

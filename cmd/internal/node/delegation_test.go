@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect/v2"
 	"github.com/google/uuid"
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/oidctest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -32,6 +34,20 @@ func TestL11_AKeyActsForAMember(t *testing.T) {
 	})
 	env.admin("", "key revoke "+id)
 	awaitRejection(t, env.server.URL, client.ForMember(env.key, "ada@example.com"))
+}
+
+func TestL11_AKeyFollowsTheMembersIdentityProvider(t *testing.T) {
+	t.Parallel()
+	c := newCompany(t, oidctest.Okta, recheckOften)
+	c.signIn("ada")
+	create := &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "admin"}}, ActForMembers: true}
+	ada := client.ForMember(ok(c.Access.CreateApiKey(t.Context(), create))(t).GetSecret(), adaAddress)
+
+	nodetest.Await(t, "the provider's group", func() bool {
+		return strings.Contains(awaitCaller(t, c.URL, ada).String(), "group:sales")
+	})
+	c.idp.ChangeAccount("ada", func(a *oidctest.Account) { a.Disabled = true })
+	c.awaitCode(ada, connect.CodeFailedPrecondition)
 }
 
 func (env *botEnv) as(token, command string) string {
