@@ -139,7 +139,7 @@ test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and ro
 	@deploy/upgrade.sh
 
 .PHONY: report
-report: ## Check vulnerabilities, models, licences, dependencies, duplication and allocations
+report: ## Check vulnerabilities, models, licences, dependencies, duplication and the work of requests
 	@deploy/report.sh
 
 .PHONY: report-refresh
@@ -148,7 +148,7 @@ report-refresh: ## Pin the newest vulnerability database and SDKs for make repor
 	$(GO) list -m -f '{{.Path}}@{{.Version}}' $$(sed 's/@.*/@latest/' tools/report/sdks.txt) >tools/report/sdks.new && mv tools/report/sdks.new tools/report/sdks.txt
 
 .PHONY: report-baseline
-report-baseline: ## Accept the current allocations as the baseline of make report
+report-baseline: ## Accept the current work of requests as the baseline of make report
 	@deploy/report.sh baseline
 
 .PHONY: vulnerabilities

@@ -101,24 +101,22 @@ duplication() {
 	go tool -modfile=tools/lint/go.mod golangci-lint run --allow-parallel-runners --config=tools/report/dupl.yml ./...
 }
 
-# hotpaths prints the name and the allocations of each hot path. A collection can empty a pool, so it takes the best run.
-hotpaths() {
-	go test ./cmd/dev/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 1x -count 3 -cpu 1 >"$work/out" ||
-		{ cat "$work/out" >&2; return 1; }
-	awk '$4 == "mallocs/op" { print $1, $3 + 0 }' "$work/out" | sort -k1,1 -k2,2n | awk '!seen[$1]++' | grep .
-}
+# work fails if whole requests do more work than in the baseline. The counted packages and their importers are compiled
+# once more, so the list leaves out generated code, parsers and connectors. The driver's counters give the SQL statements.
+work() (
+	. deploy/goenv.sh
+	unset OPENAI_API_KEY
+	counted=(
+		./gateway/... ./actors/... ./cluster ./storage/{embedded,sealed} modernc.org/sqlite
+		./internal/{search/...,domain/kb,domain/tenant,pipeline/chunk,answercheck}
+		./cmd/dev/workcount # without the main package, Go sets up no counters
+	)
+	IFS=,
+	GOCOVERDIR=$work GRANARY_MODELS_DIR=/nonexistent \
+		go run -cover -covermode=atomic -coverpkg="${counted[*]}" ./cmd/dev/workcount "$@"
+)
 
-baseline() { hotpaths >"$work/now" && cp "$work/now" tools/report/baseline.txt; }
-
-# allocations fails if a hot path allocates a fifth more than in the baseline.
-allocations() {
-	hotpaths >"$work/now" || return 1
-	awk '
-		NR == FNR { was[$1] = $2; next }
-		{ print $1 " makes " $2 " allocations, and " was[$1] + 0 " in the baseline" }
-		$2 > 1.2 * was[$1] { print "  find out why, or accept them with make report-baseline"; failed = 1 }
-		END { exit failed }' tools/report/baseline.txt "$work/now"
-}
+baseline() { work -update; }
 
 # module_inputs prints what decides the checks of vulnerabilities, licences and dependencies.
 module_inputs() {
@@ -138,16 +136,16 @@ if [ $# -eq 0 ] && [ -n "${REPORT_CHANGED:-}" ]; then
 	passed=build/report/modules-$(module_inputs | git hash-object --stdin)
 	if [ -e "$passed" ]; then
 		echo "report: the modules have not changed since their vulnerabilities and licences were checked"
-		set -- models duplication allocations
+		set -- models duplication work
 	fi
 fi
 
-[ $# -gt 0 ] || set -- vulnerabilities models licences dependencies duplication allocations
+[ $# -gt 0 ] || set -- vulnerabilities models licences dependencies duplication work
 failures=
 for check in "$@"; do
 	case $check in
-	vulnerabilities | calls | models | licences | dependencies | duplication | allocations | baseline) ;;
-	speed) check=allocations ;; # its former name
+	vulnerabilities | calls | models | licences | dependencies | duplication | work | baseline) ;;
+	speed | allocations) check=work ;; # its former names
 	*) echo "report: there is no check $check" >&2; exit 2 ;;
 	esac
 	echo "== $check"
