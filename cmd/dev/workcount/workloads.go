@@ -22,13 +22,13 @@ type workload struct {
 }
 
 func (s *server) workloads() []workload {
-	search := func(name string, words int, options object, unstable ...string) workload {
+	search := func(name string, words int, options object) workload {
 		send := func(ctx context.Context, i int) error {
 			request := object{"knowledgeBase": "manuals", "query": query(i, words)}
 			maps.Copy(request, options)
 			return s.call(ctx, "SearchService/Search", request, `"hits"`)
 		}
-		return workload{name: name, requests: 2, rounds: 24, unstable: unstable, send: send}
+		return workload{name: name, requests: 2, rounds: 24, send: send}
 	}
 	user := object{"user": "ada", "groups": []string{"g0"}}
 
@@ -38,11 +38,9 @@ func (s *server) workloads() []workload {
 			return s.call(ctx, "DocumentService/GetDocument", object{"name": name}, name)
 		}},
 
-		// The statements of these three have two levels, up to 7 % apart, and each run has one of them.
-		search("keyword-search", 3, object{"retrieval": object{"mode": "SEARCH_MODE_KEYWORD"}}, statements),
-		search("hybrid-search", 3, nil, statements),
-		search("restricted-search", 3, object{"asUser": user}, statements),
-
+		search("keyword-search", 3, object{"retrieval": object{"mode": "SEARCH_MODE_KEYWORD"}}),
+		search("hybrid-search", 3, nil),
+		search("restricted-search", 3, object{"asUser": user}),
 		search("as-you-type", 1, object{"asYouType": true}),
 		search("results-page", 1, object{
 			"countTotal": true,
