@@ -2922,7 +2922,8 @@ paths:
         (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
         (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversationId; ABORTED (ANSWER_CANCELED) with
-        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replaceTurnId.
+        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replaceTurnId. With attachments: INVALID_ARGUMENT
+        (ATTACHMENT_TOO_LARGE, ATTACHMENT_UNREADABLE), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2980,9 +2981,9 @@ paths:
       tags:
         - AskService
       operationId: deleteAnswer
-      summary: Deletes an answer that the caller stored
+      summary: Deletes an answer that the caller stored, with its attachments
       description: |-
-        Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+        Deletes an answer that the caller stored, with its attachments. Its stored follow-ups keep the question.
 
         Errors: NOT_FOUND (ANSWER_NOT_FOUND).
 
@@ -9004,6 +9005,15 @@ components:
         withAnswerToken:
           description: Requests AskResponse.answerToken.
           type: boolean
+        attachments:
+          description: |-
+            Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
+            With store or conversationId, their text is kept for follow-ups. With replaceTurnId, the default is those
+            of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
+            while the files are parsed, also before the turnId of a background answer.
+          type: array
+          items:
+            $ref: "#/components/schemas/Attachment"
     AskResponse:
       description: At most one of `found`, `statement`, `end` and `step` is set.
       type: object
@@ -9012,7 +9022,7 @@ components:
           $ref: "#/components/schemas/SearchResponse"
           description: |-
             The passages given to the LLM as context, the most important first. A hit without a document is
-            a list or count of documents, and has only a display name and a text.
+            from an attachment, or else a list or count of documents with only a display name and a text.
         statement:
           $ref: "#/components/schemas/AnswerStatement"
         end:
@@ -9070,6 +9080,33 @@ components:
 
             At most 1 KiB in UTF-8.
           type: string
+    Attachment:
+      description: A file that is attached to a question. It has either content or text.
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: The file name, which citations show.
+          type: string
+          minLength: 1
+          maxLength: 255
+        content:
+          description: The bytes of a file of any type that a document can have, except archives and recordings.
+          type: string
+          contentEncoding: base64
+        mediaType:
+          description: "Default: detected from the content and the name."
+          type: string
+          maxLength: 255
+        text:
+          description: Text that needs no extraction. Treated as text/plain unless mediaType is set.
+          type: string
+        bestEffort:
+          description: |-
+            If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
+            for the files of earlier turns, which a caller that keeps the history sends again.
+          type: boolean
     AuditErasure:
       description: A journal that was erased up to a sequence number.
       type: object
@@ -10000,7 +10037,7 @@ components:
           type: integer
           format: int32
         document:
-          description: "Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited."
+          description: "Format: knowledgeBases/{kb}/documents/{doc}. Empty for an attachment, and for a list or count of documents."
           type: string
         version:
           type: string
@@ -10035,6 +10072,9 @@ components:
         verified:
           description: The cited document is a verified answer.
           type: boolean
+        attachment:
+          description: Set if the passage is from an attachment, as in Hit.
+          type: string
     ClusterHealth:
       description: The cluster's health.
       type: object
@@ -10525,6 +10565,11 @@ components:
         inProgress:
           description: Its background answer is waiting in the queue, or being written.
           type: boolean
+        attachmentNames:
+          description: The names of the files that were attached to the question. Cited passages of attachments have their text.
+          type: array
+          items:
+            type: string
     Correction:
       description: A word of a query that seems misspelled, and the word that was probably meant.
       type: object
@@ -12468,6 +12513,8 @@ components:
                       - APP_GRANT_INVALID
                       - APP_RESOURCE_INVALID
                       - ARCHIVE_INVALID
+                      - ATTACHMENT_TOO_LARGE
+                      - ATTACHMENT_UNREADABLE
                       - AUDIT_BROKEN
                       - AUDIT_UNAVAILABLE
                       - AUTHORIZATION_INVALID
@@ -12910,8 +12957,8 @@ components:
             $ref: "#/components/schemas/EndUserFeedback"
         conversations:
           description: |-
-            The user's questions. Answers are omitted, because they quote documents that may since have
-            been erased.
+            The user's questions, with the text of their attachments. Answers are omitted, because they quote
+            documents that may since have been erased.
           type: array
           items:
             $ref: "#/components/schemas/StoredConversation"
@@ -14903,6 +14950,11 @@ components:
         verified:
           description: The document is a verified answer, and neither it nor its sources have changed since.
           type: boolean
+        attachment:
+          description: |-
+            In an answer: an opaque id of the attached file that the passage is from. displayName has the file's
+            name, and document is empty.
+          type: string
         group:
           description: |-
             With retrieval.groupBy: the document's value in that field. Empty if it has none, which makes it
@@ -20902,6 +20954,11 @@ components:
         title:
           description: Set if the user has renamed it.
           type: string
+        attachments:
+          description: The names and the extracted text of its attachments.
+          type: array
+          items:
+            $ref: "#/components/schemas/Attachment"
     StreamBackupRequest:
       type: object
       properties:
@@ -22332,6 +22389,10 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Quota"
+        attachmentBytes:
+          description: "In GetUsage: the stored text of attachments. It must fit into the storage that documents leave free."
+          type: string
+          format: int64
     UsageFigures:
       description: Usage figures for a day or a period. An average is unset if there is no data for it.
       type: object
