@@ -168,6 +168,7 @@ func (col *collector) merge() []candidate {
 		found = append(found, c)
 	}
 
+	col.keywords.discountRepeatedNames(found)
 	*pooled = found
 	return found
 }

@@ -84,7 +84,7 @@ func (k *keywordSearch) bestByWords(ctx context.Context) ([]scoredChunk, error) 
 	q := k.query
 	isBoosted := q.Boost != nil || q.Decay != nil || q.IsAnswer != nil || k.ranksByFields()
 	anyMayRise := q.Mode != ModeKeyword || isBoosted || q.MaxPerDocument > 0 || q.AsYouType
-	if anyMayRise {
+	if anyMayRise || k.matchesFileNames() {
 		return k.words.best(ctx, k.allowed, q.Candidates)
 	}
 

@@ -55,6 +55,7 @@ type reader func(folder string) (*set, error)
 var suite = []suiteSet{
 	{"abt-buy", tuningHalf, dittoSource, readAbtBuy},
 	{"aws-docs", tuningHalf, awsSource, readAWS},
+	{"aws-large", tuningHalf, awsSource, readLargeAWS},
 	{"covid-faq-de", tuningHalf, covidSource, covidFAQ("de", "faq_200327.tsv")},
 	{"financebench", tuningHalf, financeBenchSource, readFinanceBench},
 	{"manual-tv", tuningHalf, eManualsSource, readTelevisionManual},
@@ -65,7 +66,6 @@ var suite = []suiteSet{
 	{"qmsum-committee", tuningHalf, qmSumSource, qmSum("Committee", "test", "val")},
 	{"xquad-ru", tuningHalf, xQuADSource, xQuAD("ru")},
 
-	{"aws-large", reportingHalf, awsSource, readLargeAWS},
 	{"contractnli", reportingHalf, legalBenchSource, legalBench("contractnli")},
 	{"cosqa", reportingHalf, coSQASource, readCoSQA},
 	{"covid-faq-en", reportingHalf, covidSource, covidFAQ("en", "faq_covidbert.csv")},
