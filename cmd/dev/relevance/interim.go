@@ -50,18 +50,32 @@ func measureInterim(ctx context.Context, o options) error {
 			return err
 		}
 
+		final, err := embedded.ask(ctx, nil)
+		if err != nil {
+			return err
+		}
+		body = append(body, []string{s.name, "none", interimCell(nil), interimCell(final)})
+
 		for _, oneIn := range []int{20, 2, 1} {
 			fresh, older, err := embedded.rate(ctx, oneIn)
 			if err != nil {
 				return err
 			}
-			cell := func(v verdict) string { return fmt.Sprintf("%.3f / %.3f", v.ndcg, v.found) }
-			body = append(body, []string{s.name, fmt.Sprint("1 in ", oneIn), cell(fresh), cell(older)})
+			body = append(body, []string{s.name, fmt.Sprint("1 in ", oneIn), interimCell(fresh), interimCell(older)})
 		}
 	}
 
 	printTable(os.Stdout, []string{"set", "new documents", "questions on those", "on the others"}, body)
 	return nil
+}
+
+func interimCell(verdicts []verdict) string {
+	if len(verdicts) == 0 {
+		return "–"
+	}
+
+	mean := meanVerdict(verdicts)
+	return fmt.Sprintf("%.3f / %.3f", mean.ndcg, mean.found)
 }
 
 func embedTwice(ctx context.Context, s *set, local *embed.Local, builtIn *embed.Builtin) (*interimSet, error) {
@@ -106,7 +120,7 @@ func embedTwice(ctx context.Context, s *set, local *embed.Local, builtIn *embed.
 }
 
 // rate gives one document in some interim vectors, each in its turn. It rates the questions on those and on the others.
-func (s *interimSet) rate(ctx context.Context, oneIn int) (fresh, older verdict, err error) {
+func (s *interimSet) rate(ctx context.Context, oneIn int) (fresh, older []verdict, err error) {
 	verdicts := make(map[bool][]verdict)
 	for turn := range oneIn {
 		isNew := make(map[string]bool)
@@ -116,14 +130,14 @@ func (s *interimSet) rate(ctx context.Context, oneIn int) (fresh, older verdict,
 
 		all, err := s.ask(ctx, isNew)
 		if err != nil {
-			return verdict{}, verdict{}, err
+			return nil, nil, err
 		}
 		for i, q := range s.questions {
 			kind := isNew[q.evidence[0].document]
 			verdicts[kind] = append(verdicts[kind], all[i])
 		}
 	}
-	return meanVerdict(verdicts[true]), meanVerdict(verdicts[false]), nil
+	return verdicts[true], verdicts[false], nil
 }
 
 // ask returns the verdict on each question, in an index where some documents have interim vectors.
