@@ -24,6 +24,7 @@ func TestL11_SlackBot(t *testing.T) {
 	env.outsidersAreToldWhy()
 	env.threadsAndFilesReachTheLLM()
 	env.theAnswerLogIsAnnounced()
+	env.rewrittenQuestionsStayPrivate()
 	env.anyAnswerFitsAndMentionsNobody()
 }
 
@@ -192,6 +193,12 @@ func (env *botEnv) threadsAndFilesReachTheLLM() {
 	_, prompts := env.ask("Dbob", "bob", inThread)
 	env.expect(prompts, "Does R&D have", "has a *kettle*", "balcony", "-kb.example.com")
 
+	for range 50 { // the file outlasts the history
+		env.slack.Say("Dbob", "bob", "Noted.", slacktest.Object{"thread_ts": first["ts"], "bot_id": "B2"})
+	}
+	_, prompts = env.ask("Dbob", "bob", inThread)
+	env.expect(prompts, "balcony")
+
 	env.slack.Fail("conversations.replies", "missing_scope")
 	reply, _ := env.ask("Dbob", "bob", inThread)
 	env.expect(reply, "could not read the earlier messages")
@@ -204,6 +211,31 @@ func (env *botEnv) theAnswerLogIsAnnounced() {
 	reply := env.replyTo(env.slack.Say("Dbob", "bob", "Is the office warm?", nil))
 	env.expect(slacktest.Text(reply), "with your name")
 	env.expect(env.admin("", "user export bob@example.com"), "Is the office warm?")
+}
+
+// A rewritten follow-up can quote the earlier answers, and so their files and sources.
+func (env *botEnv) rewrittenQuestionsStayPrivate() {
+	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, r llmtest.Request) {
+		if strings.Contains(r.Prompt(), "end of the passages") {
+			llmtest.Whole(w, "The office has a kettle [1].")
+			return
+		}
+		llmtest.Whole(w, `{"queries": ["What is in the office of Heron?"]}`)
+	})
+	followUp := func(fields slacktest.Object) slacktest.Object {
+		first := env.slack.Say("C1", "bob", botQuestion, fields)
+		env.replyTo(first)
+		return env.slack.Say("C1", "bob", "What else is in it?", slacktest.Object{"thread_ts": first["ts"]})
+	}
+	env.slack.SetChannel("C1", nil)
+
+	env.replyTo(followUp(slacktest.Object{"files": []slacktest.Object{{"id": "F1", "mode": "tombstone"}}}))
+	env.expect(env.admin("", "user export bob@example.com"), "What else", "-Heron")
+
+	reply := env.replyTo(followUp(nil))
+	env.expect(env.admin("", "user export bob@example.com"), "Heron")
+	env.expect(env.slack.Click(reply, "eve", "Not helpful"), "Thank you")
+	env.expect(env.admin("", "feedback list handbook --json"), "What else", "-Heron")
 }
 
 // The fake checks the limits and the mentions of every message.

@@ -103,7 +103,7 @@ func (b *Bot) giveFeedback(ctx context.Context, c click) (isShared bool, err err
 		Feedback:      &v1.Feedback{Kind: kind, Query: clip.Bytes(given.question, maxQuestionBytes)},
 		RequestId:     fmt.Sprintf("slack/%s/%s/%s/%d", c.Channel.ID, question, c.User.ID, kind), // one vote each
 	}
-	if given.user == c.User.ID && given.token != "" {
+	if given.token != "" {
 		request.AnswerToken = given.token
 		request.ShareAnswerToken = action.ID == actionShare
 	}
@@ -113,11 +113,12 @@ func (b *Bot) giveFeedback(ctx context.Context, c click) (isShared bool, err err
 	return request.GetShareAnswerToken(), err
 }
 
-// recall finds an answer by the timestamp of its question. Of an old one, only the question in the thread is left.
+// recall finds an answer by the timestamp of its question. Of an old one, or another person's, it returns only the
+// question in the thread.
 func (b *Bot) recall(ctx context.Context, c click, question string) (givenAnswer, error) {
 	// A rewritten question can quote the sources, so it must come with the token that says who may review it.
 	given := b.answers.get(c.Channel.ID + "/" + question)
-	if given.token != "" && time.Since(given.at) < tokenLifetime {
+	if given.user == c.User.ID && given.token != "" && time.Since(given.at) < tokenLifetime {
 		return given, nil
 	}
 

@@ -27,6 +27,7 @@ type downloads struct {
 	attachments []*v1.Attachment
 	bytes       int
 	omitted     []string
+	lostEarlier string // the name of an omitted file of an earlier message
 }
 
 // fetch adds files. One that the server cannot read fails the question, unless it is from an earlier message.
@@ -41,6 +42,9 @@ func (d *downloads) fetch(ctx context.Context, files []slack.File, isEarlier boo
 				why = "the download failed"
 			}
 			d.omitted = append(d.omitted, name+" ("+string(why)+")")
+			if isEarlier {
+				d.lostEarlier = name
+			}
 			continue
 		}
 
@@ -67,6 +71,15 @@ func (d *downloads) download(ctx context.Context, file slack.File) ([]byte, erro
 		return d.bot.slack.GetFileContext(ctx, address, &body)
 	})
 	return body.data, err
+}
+
+// forRequest returns the attachments of the question. Earlier answers may quote a file that is gone by now, so the
+// server must still learn that the thread has one, or it would log the answer for reviewers.
+func (d *downloads) forRequest() []*v1.Attachment {
+	if len(d.attachments) == 0 && d.lostEarlier != "" {
+		return []*v1.Attachment{{Name: d.lostEarlier, BestEffort: true}}
+	}
+	return d.attachments
 }
 
 func (d *downloads) describeOmitted() string {

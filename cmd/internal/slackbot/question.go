@@ -79,7 +79,7 @@ func (b *Bot) answer(ctx context.Context, m *slack.Msg, earlier thread) (reply, 
 
 	answer, err := a.granary.KB(ids[0]).Ask(ctx, question, searchIn(ids), func(r *v1.AskRequest) {
 		r.History = history
-		r.Attachments = files.attachments
+		r.Attachments = files.forRequest()
 		r.TimeZone = a.timeZone
 		r.AnnouncedLog = answerLog
 		r.WithAnswerToken = true

@@ -90,11 +90,13 @@ func (b *Bot) historyOf(ctx context.Context, t thread, question *slack.Msg, file
 		if text == "" && len(m.Files) > 0 {
 			text = m.Files[0].Name
 		}
-		if text == "" || m.Timestamp >= question.Timestamp || len(turns) == maxTurns {
+		if text == "" || m.Timestamp >= question.Timestamp {
 			continue
 		}
 
-		turns = append(turns, &v1.Turn{Question: clip.Bytes(text, maxTurnBytes), Answer: t.replies[m.Timestamp]})
+		if len(turns) < maxTurns {
+			turns = append(turns, &v1.Turn{Question: clip.Bytes(text, maxTurnBytes), Answer: t.replies[m.Timestamp]})
+		}
 		files.fetch(ctx, m.Files, true)
 	}
 
