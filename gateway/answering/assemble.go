@@ -24,8 +24,10 @@ type Context struct {
 	earlier *earlierAttempt    // nil before a second search
 	steps   int                // of research
 
-	partEnds []int // see [prompts.Question.PartEnds]
-	isLookup bool  // see [reading.isLookup]
+	partEnds   []int // see [prompts.Question.PartEnds]
+	isLookup   bool  // see [reading.isLookup]
+	maxPrompt  int   // see [prompts.Question.MaxPrompt]
+	unattached unattached
 }
 
 // Found returns the context as the API shows it: as the hits of a search.
@@ -63,6 +65,7 @@ func (j *Job) assemble(
 	j.recall(ctx, c, budget.Prompt)
 	if earlier != nil {
 		j.keepEarlier(c)
+		c.maxPrompt = earlier.context.maxPrompt
 	}
 	c.Complete(ctx, question, plan.Intent, budget)
 
@@ -82,7 +85,8 @@ func (j *Job) assemble(
 
 	c.Gaps = append(c.Gaps, j.Attachments.gaps()...)
 	if c.HasAttachments {
-		return c, j.attach(ctx, c, plan)
+		c.unattached = unattached{plan: plan, named: c.Hits[:c.Required], ranked: c.Hits[c.Required:], gaps: c.Gaps}
+		return c, j.attach(ctx, c)
 	}
 	return c, nil
 }

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/answercheck"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/attachment"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -26,6 +27,19 @@ import (
 type Attachments struct {
 	Files []*attachment.File // those of the latest question first
 	Gaps  []string           // about files that were left out
+	Own   int                // how many of the files came with the latest question
+}
+
+// isEarlier reports whether the latest question has files, and this is none of them.
+func (a Attachments) isEarlier(id string) bool {
+	return a.Own > 0 && slices.ContainsFunc(a.Files[a.Own:], func(f *attachment.File) bool { return f.ID == id })
+}
+
+// markEarlier lets the LLM know which file "And this one?" means.
+func (a Attachments) markEarlier(all []answercheck.Passage) {
+	for i, p := range all {
+		all[i].IsEarlier = a.isEarlier(p.Document)
+	}
 }
 
 // Add adds the files that are not there yet.
@@ -58,6 +72,9 @@ func (a Attachments) outline() string {
 	var lines []string
 	for _, f := range a.Files {
 		line, maxBytes := f.Name+":", outlineBytes/len(a.Files)
+		if a.isEarlier(f.ID) {
+			line = "(attached earlier) " + line
+		}
 		for i := 0; i < len(f.Chunks) && len(line) < maxBytes; i++ {
 			line += " " + strings.Join(strings.Fields(f.Chunks[i].Text), " ")
 		}
@@ -77,9 +94,30 @@ func (a Attachments) gaps() []string {
 	return gaps
 }
 
+// unattached is what a context had before the attachments were added.
+type unattached struct {
+	plan          prompts.Plan
+	named, ranked []*v1.Hit
+	gaps          []string
+}
+
+// shrinkParts divides the attachments anew, for a model with a smaller context window than configured.
+func (j *Job) shrinkParts(ctx context.Context, c *Context, overflow *prompts.OverflowError) error {
+	if c.maxPrompt == 0 {
+		c.Notes = append(c.Notes, overflow.Fallback.Message)
+	}
+	c.maxPrompt = overflow.MaxPrompt
+	c.Hits = nil // nobody has read them
+
+	if err := j.attach(ctx, c); err != nil {
+		return err
+	}
+	return j.Listener.Assembled(ctx, c)
+}
+
 // attach rebuilds a context from the attachments, and from as many of its passages as fit beside each part of them.
-func (j *Job) attach(ctx context.Context, c *Context, plan prompts.Plan) error {
-	named, ranked := c.Hits[:c.Required], c.Hits[c.Required:]
+func (j *Job) attach(ctx context.Context, c *Context) error {
+	plan, named, ranked := c.unattached.plan, c.unattached.named, c.unattached.ranked
 	c.clear()
 
 	q := j.promptFor(c)
@@ -88,8 +126,9 @@ func (j *Job) attach(ctx context.Context, c *Context, plan prompts.Plan) error {
 		queries:  c.Queries,
 		page:     evidence.PageOf(q.Text, plan.Intent),
 		isLookup: plan.IsLookup && c.earlier == nil && j.allowsSecondSearch(c),
+		isShrunk: c.maxPrompt > 0,
 	})
-	c.Gaps = append(c.Gaps, chosen.gaps...)
+	c.Gaps = slices.Concat(c.unattached.gaps, chosen.gaps)
 	c.isLookup = chosen.isLookup
 
 	lacksNamed := false
@@ -123,7 +162,7 @@ func (c *Context) clear() {
 		c.listAsSources(c.Hits)
 	}
 
-	c.Hits, c.Conclusions = nil, ""
+	c.Hits, c.partEnds, c.Conclusions = nil, nil, ""
 	c.Required, c.Optional = 0, 0
 }
 

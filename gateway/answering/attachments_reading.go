@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 	"unicode"
 
@@ -33,6 +34,7 @@ type readingOptions struct {
 	queries  []string
 	page     int32 // that the question names, or 0
 	isLookup bool  // one part is enough
+	isShrunk bool  // the room is at most half of the configured one, so twice the parts cost no more
 }
 
 // chooseReading divides some files into parts. If they are too long for that, it keeps what matches the queries best.
@@ -50,6 +52,9 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 	}
 
 	partBytes, maxParts := o.room*partPercent/100-promptBytesOf(small...), prompts.MaxParts
+	if o.isShrunk {
+		maxParts *= 2
+	}
 	if out.isLookup = o.isLookup; o.isLookup {
 		maxParts = 1
 	}
@@ -59,10 +64,7 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 		best := rankPassages(long, o)
 
 		// No passage is cut, so how many of them fit shows only when they are divided.
-		count := 1
-		for len(divide(best[:count+1], partBytes)) <= maxParts {
-			count++
-		}
+		count := sort.Search(len(best), func(last int) bool { return len(divide(best[:last+1], partBytes)) > maxParts })
 		parts, out.gaps = divide(best[:count], partBytes), describeOmissions(files, best[count:], !o.isLookup)
 	}
 

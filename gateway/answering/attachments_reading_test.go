@@ -64,3 +64,17 @@ func TestL11_ATruncatedFileSaysSo(t *testing.T) {
 		t.Errorf("%d chunks, and the gaps %q", len(file.Chunks), gaps)
 	}
 }
+
+func TestL11_AShortFileLeavesItsRoomToALongOne(t *testing.T) {
+	long, short := fileOf("manual", 200), fileOf("note", 2)
+	room := long.Size() / 2
+	attachment.TruncateAll([]*attachment.File{long}, room)
+	attachment.TruncateAll([]*attachment.File{long, short}, room)
+
+	if len(long.Chunks) != 98 || len(short.Chunks) != 2 {
+		t.Errorf("the files keep %d and %d chunks", len(long.Chunks), len(short.Chunks))
+	}
+	if len(long.Warnings) != 1 || !strings.Contains(long.Warnings[0], "51%") {
+		t.Errorf("the warnings are %q", long.Warnings)
+	}
+}

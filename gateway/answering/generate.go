@@ -2,6 +2,7 @@ package answering
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -44,6 +45,13 @@ func (j *Job) generate(ctx context.Context, d *draft, q prompts.Question, out *d
 		}
 		return out.release(d)
 	})
+	if overflow, ok := errors.AsType[*prompts.OverflowError](err); ok {
+		if err := j.shrinkParts(ctx, c, overflow); err != nil {
+			return err
+		}
+		return j.generate(ctx, d, j.promptFor(c), out, mustHold)
+	}
+
 	if llm.IsFailure(err) {
 		j.LLM.metrics.Failed(time.Since(began))
 		j.LLM.log.WarnContext(ctx, "failed to generate an answer", "error", err)

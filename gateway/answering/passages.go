@@ -18,13 +18,14 @@ import (
 // promptFor returns the input of the prompt that writes the answer.
 func (j *Job) promptFor(c *Context) prompts.Question {
 	q := questionWith(j.questionFor(c), c.Evidence)
-	q.PartEnds = c.partEnds
+	q.PartEnds, q.MaxPrompt = c.partEnds, c.maxPrompt
 	if len(c.partEnds) > 1 { // each call has its own reading order
 		q.Passages = nil
 		for _, end := range c.partEnds {
 			q.Passages = append(q.Passages, withPassages(q, c.Hits[len(q.Passages):end]).Passages...)
 		}
 	}
+	j.Attachments.markEarlier(q.Passages)
 
 	q.MaySearchAgain = j.allowsSecondSearch(c)
 	if c.earlier == nil {

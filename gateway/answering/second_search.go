@@ -21,7 +21,7 @@ func (j *Job) answer(ctx context.Context, plan prompts.Plan, c *Context) (*draft
 	}
 
 	out, d := &delivery{listener: j.Listener}, &draft{context: c}
-	if !j.maySearchAgain(c, out) {
+	if !j.maySearchAgain(c, out) && !c.HasAttachments { // see [Job.shrinkParts]
 		if err := out.announce(c); err != nil {
 			return nil, err
 		}

@@ -26,6 +26,7 @@ type Passage struct {
 	IsFigure   bool // it has a picture
 	IsVerified bool // it is a verified answer
 	IsAttached bool // it is from a file that the user has attached
+	IsEarlier  bool // that file came with an earlier question, and the latest has its own
 
 	Position int // in the reading order of the prompt
 	// Continuation replaces Text, which may overlap the passage at the previous position, if the prompt has that one too.

@@ -41,6 +41,9 @@ func TestL11_Attachments(t *testing.T) {
 		"parts":      attachmentEnv.eachPartMeetsItsRules,
 		"lookup":     attachmentEnv.aLookupReadsOnePartUnlessThatFails,
 		"too-long":   attachmentEnv.whatDoesNotFitIsNamed,
+		"overflow":   attachmentEnv.smallerPartsStillMeetTheirRules,
+		"repeats":    attachmentEnv.aSmallFileIsReportedOnce,
+		"newer":      attachmentEnv.aNewFileStandsOut,
 		"restricted": attachmentEnv.contentFindsNoHiddenDocument,
 		"saved":      attachmentEnv.filesLiveWithTheirTurn,
 		"stored":     attachmentEnv.filesLiveWithTheirStoredAnswer,
@@ -174,6 +177,53 @@ func (env attachmentEnv) eachPartMeetsItsRules() {
 		if strings.Contains(prompt, hotelClause) != strings.Contains(prompt, hotelRule) {
 			env.Errorf("call %d has only one of the clause and the rule about hotels", i)
 		}
+	}
+}
+
+func (env attachmentEnv) smallerPartsStillMeetTheirRules() {
+	const window = 9000
+	reject := llmtest.RejectWith(http.StatusBadRequest, `{"error": {"code": "context_length_exceeded"}}`)
+	defer env.model.SetHandler(citeFacts)
+	env.model.SetHandler(func(w http.ResponseWriter, r *http.Request, q llmtest.Request) {
+		if len(q.Prompt()) > window {
+			reject(w, r, q)
+			return
+		}
+		citeFacts(w, r, q)
+	})
+
+	got, prompts := env.answer(&v1.AskRequest{Attachments: longContract(40)})
+	env.wantCited(got, hotelRule, hotelClause, laptopClause)
+	for i, prompt := range prompts[2:] { // it takes two halvings
+		if len(prompt) > window || strings.Contains(prompt, hotelClause) != strings.Contains(prompt, hotelRule) {
+			env.Errorf("call %d is too long, or has only one of the clause and the rule about hotels", i+2)
+		}
+	}
+}
+
+func (env attachmentEnv) aSmallFileIsReportedOnce() {
+	got, _ := env.answer(&v1.AskRequest{Attachments: append(longContract(100), hotelBill()...)})
+	env.wantCited(got, hotelRule, hotelClause, hotelClause, laptopClause) // each file has the clause
+}
+
+func (env attachmentEnv) aNewFileStandsOut() {
+	id, offer := uuid.NewString(), &v1.Attachment{Name: "offer.txt", Text: laptopClause}
+	env.answer(&v1.AskRequest{ConversationId: id, Attachments: hotelBill()})
+	resent := hotelBill()[0]
+	resent.BestEffort = true
+
+	for _, req := range []*v1.AskRequest{
+		{ConversationId: id, Attachments: []*v1.Attachment{offer}},
+		{Attachments: []*v1.Attachment{resent, offer}},
+	} {
+		_, prompts := env.answer(req)
+		if p := prompts[0]; !strings.Contains(p, "attached earlier: bill") || !strings.Contains(p, "attached: offer") {
+			env.Errorf("the prompt is %s", p)
+		}
+	}
+
+	if _, prompts := env.answer(&v1.AskRequest{ConversationId: id}); strings.Contains(prompts[0], "attached earlier") {
+		env.Errorf("without a new file, the prompt is %s", prompts[0])
 	}
 }
 

@@ -1,6 +1,7 @@
 package prompts
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,12 +17,14 @@ import (
 
 // Fit returns how many of the first passages one prompt holds.
 func (w *Writer) Fit(q Question) int {
-	_, given := prompt(q, llm.NewMark(), w.config.MaxPrompt)
+	_, given := prompt(q, llm.NewMark(), w.maxPrompt(q))
 	return given
 }
 
 // Room returns the bytes that one prompt has for passages.
-func (w *Writer) Room(q Question) int { return frameOf(q, llm.NewMark(), w.config.MaxPrompt).room }
+func (w *Writer) Room(q Question) int { return frameOf(q, llm.NewMark(), w.maxPrompt(q)).room }
+
+func (w *Writer) maxPrompt(q Question) int { return cmp.Or(q.MaxPrompt, w.config.MaxPrompt) }
 
 // layOutPassages renders the passages that fit into budget, and returns their number. If not even the first fits, it is
 // cut to clippedBytes.
@@ -137,6 +140,9 @@ func passageBlock(mark string, number int, p answercheck.Passage, maxBytes int) 
 	}
 	if p.IsAttached {
 		about += ", attached"
+	}
+	if p.IsEarlier {
+		about += " earlier"
 	}
 	if p.IsFigure {
 		about += ", a figure"

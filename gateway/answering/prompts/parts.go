@@ -1,6 +1,7 @@
 package prompts
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +10,16 @@ import (
 
 // MaxParts is the most calls that are planned for required passages.
 const MaxParts = 10
+
+// OverflowError means that the first planned part exceeds the model's context window, and that nothing was written. The
+// caller plans smaller parts, because a part that is merely cut loses its passages of the knowledge base.
+type OverflowError struct {
+	MaxPrompt int // the size to try next
+	Fallback  Fallback
+}
+
+// Error implements error.
+func (*OverflowError) Error() string { return "the planned parts exceed the context window" }
 
 // maxCalls leaves room for planned parts that overflow, so that the end of an attachment is still read.
 func (q Question) maxCalls() int { return MaxParts + len(q.PartEnds) }
@@ -33,18 +44,24 @@ func (q Question) consumed(given int) int {
 
 func isAttached(p answercheck.Passage) bool { return p.IsAttached }
 
-// repeats finds what the model says again because several parts have the same passages of the knowledge base. It maps
-// a statement to the offset of its part.
+// repeats finds what the model says again because several parts have the same passages, of the knowledge base or of
+// a small file. It maps a statement to the offset of its part.
 type repeats map[string]int
 
 // has reports whether an earlier part has had a statement, and otherwise remembers it.
 func (r repeats) has(q Question, s answercheck.Statement) bool {
-	citesAttachment := slices.ContainsFunc(s.Passages, func(n int) bool { return q.Passages[n-1].IsAttached })
-	if len(q.PartEnds) <= 1 || len(s.Passages) == 0 || citesAttachment {
+	if len(q.PartEnds) <= 1 || len(s.Passages) == 0 {
 		return false
 	}
 
+	// The same words about another clause are a new statement.
 	text := strings.TrimSpace(s.Text)
+	for _, n := range s.Passages {
+		if p := q.Passages[n-1]; p.IsAttached {
+			text += fmt.Sprintf("%q %d %q %q", p.Document, p.Page, p.Title, p.Text)
+		}
+	}
+
 	if _, isKnown := r[text]; !isKnown {
 		r[text] = q.offset
 	}

@@ -34,6 +34,8 @@ type Question struct {
 	Attachments string
 	// PartEnds has the number of passages up to the end of each call, if there are attachments.
 	PartEnds []int
+	// MaxPrompt lowers the limit of [llm.Config] after an [OverflowError]; 0 leaves it unchanged.
+	MaxPrompt int
 
 	// Begun has the statements that the user has already got, which the answer continues.
 	Begun []string
@@ -110,6 +112,9 @@ const verifiedNote = `An editor has checked each passage whose number is followe
 const attachmentNote = `Each passage whose number is followed by "attached" is from a file that the user has attached, ` +
 	`which "this file" or "it" may mean. The others are from the knowledge base. If you compare them, cite both. `
 
+// earlierNote follows attachmentNote if the user has added a file to those of earlier questions.
+const earlierNote = `The question came with a new file, so "this" does not mean one that was "attached earlier". `
+
 // Shares of the prompt.
 const (
 	historyShare = 4 // history gets 1/historyShare of the prompt
@@ -181,6 +186,9 @@ func (q Question) notes() (notes string) {
 	}
 	if q.Attachments != "" {
 		notes += attachmentNote
+	}
+	if slices.ContainsFunc(q.Passages, func(p answercheck.Passage) bool { return p.IsEarlier }) {
+		notes += earlierNote
 	}
 	if len(q.Begun) > 0 {
 		notes += begunNote

@@ -53,7 +53,7 @@ func (w *Writer) Budget() evidence.Budget {
 }
 
 // Write generates an answer and passes each complete statement to emit. An error from emit stops
-// the answer and is returned. Other errors are those of [llm.Client.Complete].
+// the answer and is returned. Other errors are an [OverflowError], or those of [llm.Client.Complete].
 //
 // Required passages that exceed the prompt are read in parts, each of which adds its statements.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.Statement) error) (End, error) {
@@ -126,7 +126,7 @@ func (w *Writer) writePart(
 	var intended int // essential passages of the first prompt
 	essential := len(q.Passages) - q.Optional
 
-	for maxPrompt := w.config.MaxPrompt; ; {
+	for maxPrompt := w.maxPrompt(q); ; {
 		mark := llm.NewMark()
 		messages, given := prompt(q, mark, maxPrompt)
 		intended = max(intended, min(given, essential))
@@ -150,6 +150,9 @@ func (w *Writer) writePart(
 			return end, given, err
 		}
 		maxPrompt = max(maxPrompt/2, llm.MinPromptBytes)
+		if len(q.PartEnds) > 0 && q.offset == 0 {
+			return End{}, 0, &OverflowError{MaxPrompt: maxPrompt, Fallback: w.reportFallback(ctx, shorterPrompt, err)}
+		}
 		overflow = err
 	}
 }

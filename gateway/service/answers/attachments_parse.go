@@ -41,6 +41,7 @@ func (s answers) takeAttachments(
 	uploads := req.GetAttachments()
 	if len(uploads) == 0 {
 		out.Files, err = conversations(s).readReplacedAttachments(ctx, req)
+		out.Own = len(out.Files)
 		return out, err
 	}
 	req.Attachments = nil
@@ -104,8 +105,11 @@ func (s answers) parseAttachments(
 		case err != nil:
 			return out, err
 		default:
-			file.Truncate(attachment.MaxTextBytes / len(chosen))
 			out.Add(file)
+			attachment.TruncateAll(out.Files, attachment.MaxTextBytes)
+			if isRequired(a) { // these come first
+				out.Own = len(out.Files)
+			}
 		}
 	}
 	return out, s.checkRoom(ctx, req, out.Files)

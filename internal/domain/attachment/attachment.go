@@ -9,6 +9,7 @@ package attachment
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/domain/apierror"
@@ -46,6 +47,8 @@ type File struct {
 	MediaType string   `json:"media_type,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"` // about what the text lacks
 	Chunks    []Chunk  `json:"chunks"`
+
+	parsedChunks int // how many it had before it was truncated, or 0
 }
 
 // Chunk is a passage of a file. The chunks of a file do not overlap.
@@ -83,6 +86,15 @@ func TotalSize(files []*File) (size int) {
 	return size
 }
 
+// TruncateAll shares maxBytes among some files. What a short one does not need goes to the longer ones.
+func TruncateAll(files []*File, maxBytes int) {
+	bySize := func(a, b *File) int { return a.Size() - b.Size() }
+	for i, f := range slices.SortedStableFunc(slices.Values(files), bySize) {
+		f.Truncate(maxBytes / (len(files) - i))
+		maxBytes -= f.Size()
+	}
+}
+
 // Truncate drops the chunks beyond maxBytes, except the first, and adds a warning about them.
 func (f *File) Truncate(maxBytes int) {
 	for i, c := range f.Chunks {
@@ -90,7 +102,12 @@ func (f *File) Truncate(maxBytes int) {
 			continue
 		}
 
-		warning := fmt.Sprintf("it is too long, so the last %d%% of it was left out", 100-100*i/len(f.Chunks))
+		if f.parsedChunks == 0 {
+			f.parsedChunks = len(f.Chunks)
+		} else {
+			f.Warnings = f.Warnings[:len(f.Warnings)-1] // that of the previous cut
+		}
+		warning := fmt.Sprintf("it is too long, so the last %d%% of it was left out", 100-100*i/f.parsedChunks)
 		if c.Page > 0 {
 			warning += fmt.Sprintf(", starting on page %d", c.Page)
 		}
