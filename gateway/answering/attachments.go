@@ -53,7 +53,7 @@ func (a *Attachments) Add(files ...*attachment.File) {
 
 // Searches by the text of attachments.
 const (
-	maxContentSearches        = 24 // for one context
+	maxContentSearches        = 24 // for one context, unless it has more parts
 	maxContentSearchesPerPart = 8
 	hitsPerContentSearch      = 3
 	// contentQueryBytes can be generous, because a search keeps only the rarest words.
@@ -120,20 +120,20 @@ func (j *Job) attach(ctx context.Context, c *Context) error {
 	plan, named, ranked := c.unattached.plan, c.unattached.named, c.unattached.ranked
 	c.clear()
 
-	q := j.promptFor(c)
+	q, configured := j.promptFor(c), j.LLM.Budget().Prompt
 	chosen := chooseReading(j.Attachments.Files, readingOptions{
-		room:     j.LLM.Room(q),
-		queries:  c.Queries,
-		page:     evidence.PageOf(q.Text, plan.Intent),
-		isLookup: plan.IsLookup && c.earlier == nil && j.allowsSecondSearch(c),
-		isShrunk: c.maxPrompt > 0,
+		room:      j.LLM.Room(q),
+		queries:   c.Queries,
+		page:      evidence.PageOf(q.Text, plan.Intent),
+		isLookup:  plan.IsLookup && c.earlier == nil && j.allowsSecondSearch(c),
+		shrinkage: configured / cmp.Or(c.maxPrompt, configured),
 	})
 	c.Gaps = slices.Concat(c.unattached.gaps, chosen.gaps)
 	c.isLookup = chosen.isLookup
 
 	lacksNamed := false
 	for _, part := range chosen.parts {
-		related, err := j.searchContent(ctx, c, part, maxContentSearches/len(chosen.parts))
+		related, err := j.searchContent(ctx, c, part, max(1, maxContentSearches/len(chosen.parts)))
 		if err != nil {
 			return err
 		}

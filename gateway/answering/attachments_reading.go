@@ -22,6 +22,9 @@ const (
 	smallShare    = 5 // files with 1/smallShare in all are in every part, like a checklist beside a long contract
 )
 
+// maxShrinkage bounds the extra calls that make up for smaller prompts after an overflow.
+const maxShrinkage = 4
+
 // reading is which passages of the attachments the LLM reads.
 type reading struct {
 	parts    [][]*v1.Hit // one for each call
@@ -30,11 +33,11 @@ type reading struct {
 }
 
 type readingOptions struct {
-	room     int // bytes for passages in one prompt
-	queries  []string
-	page     int32 // that the question names, or 0
-	isLookup bool  // one part is enough
-	isShrunk bool  // the room is at most half of the configured one, so twice the parts cost no more
+	room      int // bytes for passages in one prompt
+	queries   []string
+	page      int32 // that the question names, or 0
+	isLookup  bool  // one part is enough
+	shrinkage int   // how many times smaller than configured the prompts are, or 0
 }
 
 // chooseReading divides some files into parts. If they are too long for that, it keeps what matches the queries best.
@@ -52,9 +55,7 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 	}
 
 	partBytes, maxParts := o.room*partPercent/100-promptBytesOf(small...), prompts.MaxParts
-	if o.isShrunk {
-		maxParts *= 2
-	}
+	maxParts *= min(max(o.shrinkage, 1), maxShrinkage)
 	if out.isLookup = o.isLookup; o.isLookup {
 		maxParts = 1
 	}

@@ -192,7 +192,7 @@ func (env attachmentEnv) smallerPartsStillMeetTheirRules() {
 		citeFacts(w, r, q)
 	})
 
-	got, prompts := env.answer(&v1.AskRequest{Attachments: longContract(40)})
+	got, prompts := env.answer(&v1.AskRequest{Attachments: longContract(130)})
 	env.wantCited(got, hotelRule, hotelClause, laptopClause)
 	for i, prompt := range prompts[2:] { // it takes two halvings
 		if len(prompt) > window || strings.Contains(prompt, hotelClause) != strings.Contains(prompt, hotelRule) {
