@@ -343,11 +343,12 @@ linters:
           files: ["**/cmd/internal/cli/*.go", "**/cmd/internal/cli/*/*.go", "!**/cmd/internal/cli/backup/*.go", "!$test"]
           # The stable reasons of errors are part of the API; an export of the audit is
           # verified without a server; the tools of assistants are clients, too; answers are judged
-          # by the same pure functions as in a server's test runs; a dry run of an import converts records as the server would.
+          # by the same pure functions as in a server's test runs; a dry run of an import converts records as the server would;
+          # `ask --attach` reads no more than the server accepts.
           list-mode: lax
           allow: [granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
             granary.dev/granary/internal/domain/auditchain, granary.dev/granary/internal/domain/principal, granary.dev/granary/internal/domain/record, granary.dev/granary/cluster/scaling/backtest,
-            granary.dev/granary/gateway/mcp/toolserver, granary.dev/granary/gateway/tools, granary.dev/granary/internal/domain/quality$]
+            granary.dev/granary/gateway/mcp/toolserver, granary.dev/granary/gateway/tools, granary.dev/granary/internal/domain/quality$, granary.dev/granary/internal/domain/attachment]
           deny:
             - {pkg: granary.dev/granary/internal/domain, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/internal/pipeline, desc: "the command line is a client of the public API"}

@@ -401,7 +401,7 @@ func (env attachmentEnv) openAIRoutesPassFilesOn() {
 	} {
 		body := fmt.Sprintf(`{"model": "handbook", "messages": [%[1]s], "input": [%[1]s]}`, messages)
 		_, out := chat(env.T, env.server, http.MethodPost, "/v1/"+route, body)
-		if text := string(out); !strings.Contains(text, "bill.txt") || !strings.Contains(text, "travel.md") {
+		if !strings.Contains(out, "bill.txt") || !strings.Contains(out, "travel.md") {
 			env.Errorf("%s gets %s", messages, out)
 		}
 	}
