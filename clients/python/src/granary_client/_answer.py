@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from copy import copy
+from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
 
@@ -77,7 +78,10 @@ def files(attachments: Attachments, history: History) -> list[v1.Attachment]:
         attachments = [attachments]
 
     answers = [turn for turn in history[-_MAX_TURNS:] if isinstance(turn, Answer)]
-    earlier = [replace(file, best_effort=True) for answer in answers for file in answer.attachments]
+    earlier = [copy(file) for answer in answers for file in answer.attachments]
+    for file in earlier:
+        file.best_effort = True
+
     return earlier + [file if isinstance(file, v1.Attachment) else _read(Path(file)) for file in attachments]
 
 
