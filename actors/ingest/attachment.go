@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
@@ -46,11 +48,16 @@ func (p *Pipeline) ParseAttachment(ctx context.Context, u attachment.Upload) (*a
 	if err != nil {
 		return nil, attachmentError(u, err)
 	}
-	if len(chunks) == 0 {
-		return nil, unreadableAttachment(u, "it has no text")
+
+	var warnings []string
+	for _, w := range wire.TruncateAll(parsed.Warnings) {
+		warnings = append(warnings, adviceForAttachment(w))
+	}
+	if !slices.ContainsFunc(chunks, hasText) {
+		return nil, unreadableAttachment(u, strings.Join(slices.Insert(warnings, 0, "it has no text"), "; "))
 	}
 
-	file := &attachment.File{Name: u.Name, MediaType: parsed.MediaType, Warnings: wire.TruncateAll(parsed.Warnings)}
+	file := &attachment.File{Name: u.Name, MediaType: parsed.MediaType, Warnings: warnings}
 	for _, c := range chunks {
 		file.Chunks = append(file.Chunks, attachment.Chunk{
 			Text:     c.Text,
@@ -61,6 +68,14 @@ func (p *Pipeline) ParseAttachment(ctx context.Context, u attachment.Upload) (*a
 		})
 	}
 	return file, nil
+}
+
+// hasText reports whether a chunk has more than the marker of a picture, which the LLM does not see.
+func hasText(c pipeline.Chunk) bool { return strings.TrimSpace(c.Text) != pipeline.FigureMarker }
+
+// adviceForAttachment adapts a parser's message, which is written for stored documents.
+func adviceForAttachment(message string) string {
+	return strings.ReplaceAll(message, "reprocess the document", "attach the file again")
 }
 
 // parseUpload refuses a long scan as soon as its first pages show that it is one.
@@ -99,7 +114,7 @@ func attachmentError(u attachment.Upload, err error) error {
 		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
 			"The attachment %q cannot be read at the moment: %s.", u.Name, cause.Message)
 	}
-	return unreadableAttachment(u, cause.Message).With("cause", cause.Reason)
+	return unreadableAttachment(u, adviceForAttachment(cause.Message)).With("cause", cause.Reason)
 }
 
 func unreadableAttachment(u attachment.Upload, why string) *apierror.Error {

@@ -1,8 +1,11 @@
 package node_test
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
+	"image"
+	"image/png"
 	"net/http"
 	"regexp"
 	"slices"
@@ -346,6 +349,13 @@ func (env attachmentEnv) tryAttach(c *nodetest.Clients, id string, files ...*v1.
 func (env attachmentEnv) badFilesLeaveNothing() {
 	id, broken := uuid.NewString(), &v1.Attachment{Name: "a.bin", Content: make([]byte, 100)}
 	env.wantReason("no text", env.tryAttach(env.ada, id, broken), apierror.ReasonAttachmentUnreadable)
+
+	var photo bytes.Buffer
+	if err := png.Encode(&photo, image.NewGray(image.Rect(0, 0, 400, 300))); err != nil {
+		env.Fatal(err)
+	}
+	picture := &v1.Attachment{Name: "a.png", Content: photo.Bytes()}
+	env.wantReason("only a picture", env.tryAttach(env.ada, id, picture), apierror.ReasonAttachmentUnreadable)
 
 	huge := &v1.Attachment{Name: "a.txt", Content: make([]byte, attachment.MaxUploadBytes+1)}
 	many := slices.Repeat(hotelBill(), attachment.MaxFiles+1)

@@ -17,7 +17,7 @@ import (
 const (
 	sectionRunes = 2900
 	messageRunes = 11_500
-	noteRunes    = 400
+	noteRunes    = 1500 // enough for all that an answer has left out of its attachments
 	previewRunes = 200
 
 	postTimeout = 15 * time.Minute

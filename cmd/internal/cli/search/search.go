@@ -261,7 +261,12 @@ func hitLocation(h *granaryv1.Hit) []string {
 	if h.GetPage() > 0 {
 		parts = append(parts, fmt.Sprintf("page %d", h.GetPage()))
 	}
+
+	byteRange := fmt.Sprintf("bytes %d–%d", h.GetStart(), h.GetEnd())
 	if h.GetAttachment() != "" {
+		if h.GetPage() == 0 {
+			parts = append(parts, byteRange)
+		}
 		return append(parts, "attachment")
 	}
 
@@ -269,7 +274,7 @@ func hitLocation(h *granaryv1.Hit) []string {
 	if t := h.GetDocumentTime(); t != nil {
 		parts = append(parts, t.AsTime().Format(time.DateOnly))
 	}
-	return append(parts, fmt.Sprintf("bytes %d–%d", h.GetStart(), h.GetEnd()), resource.DocID(h.GetDocument()))
+	return append(parts, byteRange, resource.DocID(h.GetDocument()))
 }
 
 // mediaOf describes the figure and the time of a hit, if it has them.
