@@ -2,11 +2,13 @@ package retrieval
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
@@ -51,6 +53,18 @@ func (q *Query) resolveField(path string, setting *string, key string) {
 		*setting = "" // the index would ignore it too, but the response must not name it
 	case layer != settings.LayerTenant: // a default need not fit every knowledge base
 		q.keys = distinctKeys(q.keys, []string{key})
+	}
+}
+
+// reportUnusedPopularity explains why a popularity field with only words, dates or lists changes nothing.
+func (q *Query) reportUnusedPopularity(out *granaryv1.SearchResponse) {
+	key := popularityOf(&q.target.Config).Key
+	if key == "" || !slices.Contains(q.keys, key) {
+		return
+	}
+
+	if q.source.view().LacksNumbers(key, q.tokenFilter) && !q.source.rulesChanged() {
+		addNote(out, fmt.Sprintf("no document has a number in the popularity field %q", key))
 	}
 }
 

@@ -43,12 +43,20 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 		q.addPage(out, res.Page)
 	}
 
+	q.reportUnusedPopularity(out)
 	if q.Part == nil {
 		ReportUnknownKeys(out, q.unknownKeys())
 	} else {
 		out.UnknownKeys = q.unknownKeys() // the coordinator reports those that no knowledge base has
 	}
 	return out
+}
+
+func addNote(out *granaryv1.SearchResponse, note string) {
+	if out.GetMessage() != "" {
+		out.Message += "; "
+	}
+	out.Message += note
 }
 
 // appliedConfig memoizes the EffectiveConfig message of a configuration. Responses share the message, so

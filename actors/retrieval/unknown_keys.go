@@ -3,7 +3,6 @@ package retrieval
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/search/filter"
@@ -50,16 +49,11 @@ func (q *Query) unknownKeys() []*granaryv1.UnknownKey {
 func ReportUnknownKeys(out *granaryv1.SearchResponse, unknown []*granaryv1.UnknownKey) {
 	out.UnknownKeys = unknown
 
-	var notes []string
-	if out.GetMessage() != "" {
-		notes = append(notes, out.GetMessage())
-	}
 	for _, k := range unknown[:min(len(unknown), maxNamedKeys)] {
 		note := fmt.Sprintf("no document has the metadata key %q", k.GetKey())
 		if k.GetSuggestion() != "" {
 			note += fmt.Sprintf(" (did you mean %q?)", k.GetSuggestion())
 		}
-		notes = append(notes, note)
+		addNote(out, note)
 	}
-	out.Message = strings.Join(notes, "; ")
 }

@@ -26,6 +26,21 @@ func (v *View) UnknownKeys(keys []string, scope *filter.Filter) (unknown []filte
 	return unknown
 }
 
+// LacksNumbers reports whether live documents that match scope have a metadata key, but none has a number in it.
+func (v *View) LacksNumbers(key string, scope *filter.Filter) bool {
+	if v.hidden.Hides(key) {
+		return false
+	}
+
+	for i := range v.segs {
+		s := &v.segs[i]
+		if low, high := s.seg.columns().Magnitudes(key).Range(s.isInScope(scope)); low <= high {
+			return false
+		}
+	}
+	return v.hasKey(key, scope)
+}
+
 // hasKey is part of every search with a filter, and usually ends at the first document that it tests.
 func (v *View) hasKey(key string, scope *filter.Filter) bool {
 	for i := range v.segs {

@@ -361,6 +361,23 @@ func TestUnknownKeysAreNamedWithoutRevealingOthers_L7_INV17(t *testing.T) {
 		}
 	}
 
+	// A popularity field without numbers is named too, but not to a token that sees no document with it.
+	const unused = "no document has a number in the popularity field"
+	for _, c := range []struct {
+		shopper int
+		field   string
+		want    bool
+	}{{0, "recall", true}, {0, "discount", false}, {2, "recall", false}} {
+		found := ok(env.shoppers()[c.shopper].clients.Search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "north",
+			Query:         "kettle",
+			Retrieval:     &granaryv1.RetrievalConfig{PopularityField: &c.field},
+		}))(t)
+		if strings.Contains(found.GetMessage(), unused) != c.want {
+			t.Errorf("%+v: message %q", c, found.GetMessage())
+		}
+	}
+
 	// A key is known if any of the knowledge bases has it.
 	both := ok(env.server.Search.Search(t.Context(), &granaryv1.SearchRequest{
 		KnowledgeBases: searchTargets("south", "north"),
