@@ -58,7 +58,8 @@ func TestShortEnglishNamesMatchOnlyByRealParts_K3(t *testing.T) {
 
 func TestTheLastPartOfACompoundMayHaveAnyInflection_K3(t *testing.T) {
 	expectFirst(t, "fi", map[string][]string{"talo": {"kerrostalossa"}})
-	expectNone(t, "de", map[string]string{"Zeit": "Die Tageszeitung"})
+	expectFirst(t, "de", map[string][]string{"Frist": {"langfristig"}, "Pflicht": {"steuerpflichtig"}})
+	expectNone(t, "de", map[string]string{"Zeit": "Die Tageszeitung", "Sicht": "Sei vorsichtig"})
 }
 
 func TestAWordFindsAndHighlightsAllItsCompounds_K3(t *testing.T) {

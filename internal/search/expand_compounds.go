@@ -148,7 +148,7 @@ func hasPart(compound, word, base string) bool {
 		before, after := compound[:from], compound[from+len(base):]
 		switch {
 		case before != "" && !canBePart(before):
-		case slices.Contains(partEndings, after):
+		case slices.Contains(partEndings, after), after == "ig": // Frist in langfristig, as in langfristige
 			return before != ""
 		case strings.HasPrefix(compound[from:], word):
 			if rest := compound[from+len(word):]; canBePart(rest) && len(word)+len(rest) >= 2*minPartLetters {
