@@ -16,6 +16,7 @@ type accumulator struct {
 	scores []float32
 	maxima []uint32        // float bits, which are ordered like the scores; see [accumulator.segment]
 	near   [][]scoredChunk // by segment, buffers for [segmentScores.collect]
+	best   []scoredChunk   // buffer for [topChunks]
 	found  []candidate     // buffer for the candidates of a search
 }
 
@@ -41,20 +42,27 @@ func resize[T any](zeros []T, n int) []T {
 // release zeroes the scores and returns the accumulator to the pool.
 func (a *accumulator) release() {
 	for seg := range a.view.segs {
-		scores, maxima := a.segment(seg)
-		for block, highest := range maxima {
-			if highest != 0 {
-				clear(scores[block*blockChunks : min(len(scores), (block+1)*blockChunks)])
-			}
-		}
+		clearScores(a.segment(seg))
 	}
-	clear(a.maxima)
 	clear(a.found) // they point into segments
 	a.found = a.found[:0]
 
 	shared := a.view.shared
 	a.view = nil
 	shared.scores.Put(a)
+}
+
+func clearScores(scores []float32, maxima []uint32) {
+	for block := 0; block < len(maxima); block++ {
+		first := block
+		for block < len(maxima) && maxima[block] != 0 {
+			block++
+		}
+		if first < block {
+			clear(scores[first*blockChunks : min(len(scores), block*blockChunks)])
+		}
+	}
+	clear(maxima)
 }
 
 // segment returns the scores and block maxima of a segment. Its first chunk begins a block, so that

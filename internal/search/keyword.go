@@ -2,12 +2,10 @@ package search
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"slices"
 
 	"granary.dev/granary/internal/search/analysis"
-	"granary.dev/granary/internal/search/simd"
 )
 
 // The parameters of BM25.
@@ -146,97 +144,6 @@ func maxBM25(terms []wordTerm) float64 {
 // nameShare is what a word in a document's name adds to each of its chunks, relative to the
 // highest score of that word in a text.
 const nameShare = 0.5
-
-// scorer adds one posting list to the scores of a segment.
-type scorer struct {
-	scores  []float32
-	maxima  []uint32
-	lengths []uint16
-	term    simd.BM25
-}
-
-// add is the inner loop of every keyword search. It is [postingReader] inlined, without a branch on
-// whether a frequency follows, which the CPU cannot predict.
-func (s *scorer) add(list []byte) {
-	data, scores, lengths, maxima := readPostings(list).data, s.scores, s.lengths[:len(s.scores)], s.maxima
-	term := s.term
-	for at, chunk := 0, -1; at < len(data); {
-		gap := int(data[at])
-		for shift := 7; data[at] >= 0x80; shift += 7 {
-			at++
-			gap += (int(data[at]) - 1) << (shift & 63)
-		}
-		more := gap & 1
-		at += more
-		extra := int(data[at]) & -more
-		for shift := 7; data[at] >= 0x80; shift += 7 {
-			at++
-			extra += (int(data[at]) - 1) << (shift & 63)
-		}
-		at, chunk = at+1, chunk+gap>>1+1
-		score := scores[chunk] + term.Score(float32(1+more+extra), lengths[chunk])
-		scores[chunk] = score
-		block := uint(chunk) / blockChunks
-		maxima[block] = max(maxima[block], math.Float32bits(score))
-	}
-}
-
-// addDense adds a term by its frequency in each chunk. It skips the blocks without an allowed chunk.
-func (s *scorer) addDense(frequencies []uint8, allowed bitmap) {
-	if allowed == nil {
-		simd.AddBM25(s.scores, s.maxima, frequencies, s.lengths, s.term)
-		return
-	}
-
-	for block := 0; block < len(allowed); block++ {
-		first := block
-		for block < len(allowed) && allowed[block] != 0 {
-			block++
-		}
-		if from, to := first*blockChunks, min(len(s.scores), block*blockChunks); from < to {
-			simd.AddBM25(s.scores[from:to], s.maxima[first:], frequencies[from:], s.lengths[from:], s.term)
-		}
-	}
-}
-
-// addAmong is like add for a few allowed chunks. It skips the parts of the list that have none.
-func (s *scorer) addAmong(l *wordList, allowed bitmap) {
-	from, previous := len(l.list)-len(readPostings(l.list).data), -1
-	wanted, ok := allowed.next(0)
-
-	for i := 0; i < len(l.skips) && ok; i++ {
-		end := l.skips[i]
-		if wanted <= end.chunk {
-			s.addAllowed(l.list[from:end.at], previous, allowed)
-			wanted, ok = allowed.next(end.chunk + 1)
-		}
-		from, previous = int(end.at), int(end.chunk)
-	}
-	if ok {
-		s.addAllowed(l.list[from:], previous, allowed)
-	}
-}
-
-// addAllowed adds the allowed ones of the postings that follow a chunk. It leaves the scores of the others out of the
-// CPU's cache.
-func (s *scorer) addAllowed(data []byte, chunk int, allowed bitmap) {
-	for at := 0; at < len(data); {
-		gap := int(data[at])
-		for shift := 7; data[at] >= 0x80; shift += 7 {
-			at++
-			gap += (int(data[at]) - 1) << (shift & 63)
-		}
-		last := at // of the gap
-		for at += gap & 1; data[at] >= 0x80; at++ {
-		}
-		if at, chunk = at+1, chunk+gap>>1+1; allowed[chunk>>6]>>(chunk&63)&1 == 0 {
-			continue
-		}
-		extra, _ := binary.Uvarint(data[last+1 : at])
-		s.scores[chunk] += s.term.Score(float32(1+gap&1+int(extra)), s.lengths[chunk])
-		s.maxima[chunk/blockChunks] = max(s.maxima[chunk/blockChunks], math.Float32bits(s.scores[chunk]))
-	}
-}
 
 // languagesFor returns the languages in which a query is analysed.
 func (v *View) languagesFor(language string) []string {

@@ -55,7 +55,13 @@ func TestAListIndexAgreesWithItsPostings_C5_INV17(t *testing.T) {
 			t.Fatalf("the part of %v is not %v", all, kept)
 		}
 
-		s := scorer{make([]float32, chunks), make([]uint32, len(some)), seg.lengths, simd.BM25{Weight: 1, Fixed: 1e6}}
+		s := scorer{
+			0,
+			make([]float32, chunks),
+			make([]uint32, len(some)),
+			seg.lengths,
+			simd.BM25{Weight: 1, Fixed: 1e6},
+		}
 		s.addAmong(&wordList{list: x.list, skips: x.skips}, some)
 		for _, o := range all {
 			if !some.has(o.chunk) {

@@ -28,7 +28,7 @@ func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 			maxima:  make([]uint32, len(want)/blockChunks+1),
 			term:    term,
 		}
-		if s.add(w.out); !slices.Equal(s.scores, want) {
+		if s.add(&wordList{list: w.out}); !slices.Equal(s.scores, want) {
 			t.Fatalf("the scores of the list %v differ", w.out)
 		}
 		for from := 0; from < len(want); from += blockChunks {
@@ -46,7 +46,7 @@ func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 func TestADenseTermScoresTheBlocksWithAnAllowedChunk_C5(t *testing.T) {
 	const chunks = 5*blockChunks + 7
 	allowed, term := bitmap{0, 1, 1 << 63, 0, 0, 2}, simd.BM25{Weight: 1, Fixed: 1, PerTerm: 1}
-	s := scorer{make([]float32, chunks), make([]uint32, len(allowed)), make([]uint16, chunks), term}
+	s := scorer{0, make([]float32, chunks), make([]uint32, len(allowed)), make([]uint16, chunks), term}
 
 	frequencies := make([]uint8, chunks)
 	for c := range frequencies {

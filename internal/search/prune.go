@@ -10,17 +10,24 @@ import (
 	"granary.dev/granary/internal/search/simd"
 )
 
-// wordScores finds the best chunks of a view by BM25. It takes one segment at a time, so that its scores stay in the
+// wordScores finds the best chunks of a view by BM25. It takes one [window] at a time, so that its scores stay in the
 // CPU's cache, and the best chunks of the earlier ones let it skip more postings.
 type wordScores struct {
 	scope    *scope
 	sums     *accumulator // of the words that were read
 	segments []segmentScores
+
+	windowChunks int // a multiple of blockChunks
 }
 
 func (sc *scope) scoreWords(terms []wordTerm, average float64) *wordScores {
 	v := sc.view
-	w := &wordScores{scope: sc, sums: v.acquireAccumulator(), segments: make([]segmentScores, len(v.segs))}
+	w := &wordScores{
+		scope:        sc,
+		sums:         v.acquireAccumulator(),
+		segments:     make([]segmentScores, len(v.segs)),
+		windowChunks: maxWindowChunks,
+	}
 
 	unread := make([]unreadWord, len(terms)*len(v.segs))
 	for i := range w.segments {
@@ -84,33 +91,22 @@ func (w *wordScores) postingsRead() (n int) {
 }
 
 // best returns the limit best chunks that are allowed and have a score. The result does not depend on the order in
-// which the segments are searched. Its only error is ctx's.
+// which the windows are searched. Its only error is ctx's.
 func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scoredChunk, error) {
-	var mu sync.Mutex // guards top
-	top, found := newScoreHeap(limit, 0), make([][]scoredChunk, len(w.segments))
+	top := topChunks{scores: newScoreHeap(limit, 0), found: w.sums.best[:0]}
 
-	w.scope.spread(len(w.segments), func(i int) {
-		if _, hasAny := allowed[i].next(0); allowed[i] != nil && !hasAny {
-			return
-		}
+	windows := w.windowsWith(allowed)
+	w.scope.spread(len(windows), func(i int) { w.searchWindow(ctx, &windows[i], &top) })
 
-		mu.Lock()
-		floor := top.floor()
-		mu.Unlock()
-
-		found[i] = w.segments[i].best(ctx, allowed[i], limit, floor)
-
-		mu.Lock()
-		defer mu.Unlock()
-		for _, c := range found[i] {
-			top.offer(c.score)
-		}
-	})
+	for _, win := range windows {
+		win.segment.postings += win.postings
+	}
+	w.sums.best = top.found
 
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return w.scope.view.cutAt(found, top.floor(), limit), nil
+	return w.scope.view.cutAt(top.found, top.floor(), limit), nil
 }
 
 // score returns the score of any chunk.
@@ -121,19 +117,14 @@ func (w *wordScores) score(chunk uint32) float32 {
 
 // cutAt returns up to limit chunks: those above floor, then those equal to it in the view's order.
 // It overwrites found.
-func (v *View) cutAt(found [][]scoredChunk, floor float32, limit int) []scoredChunk {
+func (v *View) cutAt(found []scoredChunk, floor float32, limit int) []scoredChunk {
 	best := make([]scoredChunk, 0, min(limit, DefaultCandidates))
-	var equal []scoredChunk
-	for _, near := range found {
-		if equal == nil { // there may be thousands
-			equal = near[:0]
-		}
-		for _, s := range near {
-			if s.score > floor {
-				best = append(best, s)
-			} else if s.score == floor {
-				equal = append(equal, s)
-			}
+	equal := found[:0] // there may be thousands
+	for _, s := range found {
+		if s.score > floor {
+			best = append(best, s)
+		} else if s.score == floor {
+			equal = append(equal, s)
 		}
 	}
 
@@ -165,6 +156,30 @@ func (v *View) firstPositions(chunks []scoredChunk, n int) []chunkPosition {
 	}
 	cut()
 	return first
+}
+
+// topChunks collects the best chunks of several windows. It is safe for concurrent use.
+type topChunks struct {
+	mu     sync.Mutex
+	scores scoreHeap
+	found  []scoredChunk // includes all that reach the floor
+}
+
+// floor returns the score that a chunk needs.
+func (t *topChunks) floor() float32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.scores.floor()
+}
+
+func (t *topChunks) add(chunks []scoredChunk) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.found = append(t.found, chunks...)
+	for _, c := range chunks {
+		t.scores.offer(c.score)
+	}
 }
 
 // scoreHeap is a min-heap of the highest scores, initially all at a known floor. Unlike [topK] it does not

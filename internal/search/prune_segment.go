@@ -68,14 +68,14 @@ func highestShare(lists []wordList) float32 {
 
 func (l *wordList) isVectorized() bool { return l.dense != nil && simd.AddsBM25() }
 
-// readCost is the cost of adding the word to the scores, in postings.
-func (u *unreadWord) readCost() (cost int) {
+// readCost is the cost of adding a word to the scores, in postings.
+func (s *segmentScores) readCost(u *unreadWord) (cost int) {
 	const chunksPerPosting = 32
 	for i := range u.lists {
 		if l := &u.lists[i]; l.isVectorized() {
-			cost += len(l.dense) / chunksPerPosting
+			cost += len(s.scores) / chunksPerPosting
 		} else {
-			cost += postingCount(l.list)
+			cost += s.countPostings(l)
 		}
 	}
 	return cost
@@ -87,13 +87,13 @@ func (s *segmentScores) readWord() {
 	for i := range u.lists {
 		l := &u.lists[i]
 		s.term.Weight = u.weight * l.share
-		s.postings += postingCount(l.list)
+		s.postings += s.countPostings(l)
 
 		switch {
 		case l.isVectorized():
 			s.addDense(l.dense, s.only)
 		case s.only == nil:
-			s.add(l.list)
+			s.add(l)
 		default:
 			s.addAmong(l, s.only)
 		}
@@ -126,7 +126,7 @@ func (s *segmentScores) contenders(
 		blocksPerPosting = 4 // that can be checked in the time of reading one
 	)
 	next := &s.unread[0]
-	cost := next.readCost()
+	cost := s.readCost(next)
 	affordable := cost / lookupCost
 
 	// Unless other segments have set the floor high enough, this one must find limit chunks that do.
@@ -179,7 +179,7 @@ func (s *segmentScores) scoreIfAbove(chunk uint32, floor float32) float32 {
 		}
 
 		for j := range u.lists {
-			if f := u.lists[j].frequency(chunk); f > 0 {
+			if f := u.lists[j].frequency(s.first + chunk); f > 0 {
 				term.Weight = u.weight * u.lists[j].share
 				score += term.Score(float32(f), s.lengths[chunk])
 			}

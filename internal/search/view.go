@@ -50,7 +50,8 @@ type segView struct {
 
 // viewShared is the state that all views of one index share.
 type viewShared struct {
-	scores sync.Pool // *accumulator
+	scores  sync.Pool // *accumulator
+	windows sync.Pool // *windowBuffer
 }
 
 // Revision returns the revision of the batch that produced this view.
