@@ -20,6 +20,10 @@ type compoundIndex struct {
 	parts    []uint32        // the spellings of those documents, in order
 	partKeys []uint64        // the [prefixKey] of each
 	stems    []atomic.Uint64 // a language and its term for each, see [compoundFinder.termOf]
+
+	// languageOf has an index of [compoundLanguages] for each of those documents. Unlike their metadata, it stays in the
+	// CPU's cache.
+	languageOf []uint8
 }
 
 // compounds returns the segment's compound index, which is built on first use.
@@ -28,6 +32,7 @@ func (s *Segment) compounds() *compoundIndex {
 	c.compoundsOnce.Do(func() {
 		if c.compounds.chunks, c.compounds.english = s.compoundingChunks(); c.compounds.chunks != nil {
 			c.compounds.build(&s.terms)
+			c.compounds.setLanguages(s.docs)
 		}
 	})
 	return &c.compounds
@@ -44,7 +49,7 @@ func (s *Segment) compoundingChunks() (chunks, english bitmap) {
 	}
 
 	for i := range s.docs {
-		if l := s.docs[i].language; l == "" || writesClosedCompounds(l) {
+		if mayHaveCompounds(s.docs[i].language) {
 			add(&chunks, uint32(i))
 		}
 	}
@@ -57,6 +62,13 @@ func (s *Segment) compoundingChunks() (chunks, english bitmap) {
 		}
 	}
 	return chunks, english
+}
+
+func (c *compoundIndex) setLanguages(docs []docMeta) {
+	c.languageOf = make([]uint8, len(docs))
+	for i := range docs {
+		c.languageOf[i] = uint8(max(0, slices.Index(compoundLanguages[:], docs[i].language)))
+	}
 }
 
 // build sorts the words into buckets with a counting sort.
@@ -139,7 +151,7 @@ func (c *compoundIndex) occursIn(list []byte) bool {
 func (s *Segment) compoundBytes() int64 {
 	share := 0
 	for language, chunks := range s.languageChunks {
-		if language == "" || writesClosedCompounds(language) {
+		if mayHaveCompounds(language) {
 			share += chunks
 		}
 	}

@@ -61,7 +61,7 @@ type compoundFinder struct {
 	seg      *Segment
 	index    *compoundIndex
 	part     compoundPart
-	stemmers stemmerCache
+	stemmers [len(compoundLanguages)]*analysis.Stemmer
 
 	found []uint64 // a term in the upper half, and a document in the lower one
 }
@@ -78,7 +78,8 @@ func (f *compoundFinder) addSpelling(at uint32) {
 	}
 
 	// Most documents with a word have the same language, so the term is rarely looked up twice.
-	language, term, matches := "?", 0, false
+	var stemmer *analysis.Stemmer
+	term, matches := 0, false
 	for p := readPostings(s.terms.list(spelling)); p.next(); {
 		chunk := uint32(p.chunk)
 		if !f.index.chunks.has(chunk) {
@@ -86,22 +87,30 @@ func (f *compoundFinder) addSpelling(at uint32) {
 		}
 
 		doc := s.docOf(chunk)
-		if s.docs[doc].language != language {
-			language = s.docs[doc].language
-			stemmer := f.stemmers.of(language)
+		if own := f.stemmerOf(doc); own != stemmer {
+			stemmer = own
 			if matches = isPart || f.part.isInflectedIn(bare, stemmer); matches {
 				term, matches = f.termOf(at, word, stemmer)
 			}
 		}
-		if matches && !f.isEnglishLookalike(bare, doc, chunk) {
+		if matches && !f.isEnglishLookalike(bare, stemmer.Language, doc, chunk) {
 			f.found = append(f.found, uint64(term)<<32|uint64(doc))
 		}
 	}
 }
 
+// stemmerOf returns the stemmer of a document that may contain compounds.
+func (f *compoundFinder) stemmerOf(doc uint32) *analysis.Stemmer {
+	at := f.index.languageOf[doc]
+	if f.stemmers[at] == nil {
+		f.stemmers[at] = analysis.NewStemmer(compoundLanguages[at])
+	}
+	return f.stemmers[at]
+}
+
 // isEnglishLookalike reports whether a document whose language is in doubt has the letters of the part by accident.
-func (f *compoundFinder) isEnglishLookalike(word string, doc, chunk uint32) bool {
-	isUnknown := f.seg.docs[doc].language == ""
+func (f *compoundFinder) isEnglishLookalike(word, language string, doc, chunk uint32) bool {
+	isUnknown := language == ""
 	switch {
 	case isUnknown && f.part.assumesEnglish:
 		return true

@@ -23,14 +23,10 @@ const (
 	frequentWordChunks = 20
 )
 
-// writesClosedCompounds reports whether a language joins nouns without a space.
-func writesClosedCompounds(language string) bool {
-	switch language {
-	case "de", "nl", "af", "lb", "sv", "da", "no", "nb", "nn", "is", "fi", "et", "hu":
-		return true
-	}
-	return false
-}
+// compoundLanguages join nouns without a space. A document whose language is unknown may do so too.
+var compoundLanguages = [...]string{"", "de", "nl", "af", "lb", "sv", "da", "no", "nb", "nn", "is", "fi", "et", "hu"}
+
+func mayHaveCompounds(language string) bool { return slices.Contains(compoundLanguages[:], language) }
 
 // The endings by which a part may differ from the query word, longest first, and the prefixes that
 // derive another word instead of forming a compound.
