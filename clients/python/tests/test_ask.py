@@ -49,7 +49,8 @@ class Ask(unittest.TestCase):
             contract.write_text("Parental leave lasts twelve weeks.")
             kb = client.create_kb("attach-python")
             first = kb.ask("How long is it?", attachments=[contract])
-            for answer in (first, kb.ask("And abroad?", history=[first])):
+            from_memory = kb.ask("How long is it?", attachments=[(contract.name, contract.read_bytes())])
+            for answer in (first, from_memory, kb.ask("And abroad?", history=[first])):
                 self.assertEqual([hit.citation for hit in answer.sources], ["contract.txt"])
 
     def test_k8_a_statement_has_the_time_of_its_sentence(self) -> None:

@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { type AttachedFile, attachmentsFor } from "./attachments.js";
 import type { Granary } from "./client.js";
 import { GranaryError, Unavailable } from "./errors.js";
 import { budgetMs, pauseAfter, sleep } from "./retry.js";
@@ -45,7 +46,12 @@ export interface GeneratedAnswer {
 }
 
 /** The options of a question: these, and the other AskRequest fields. */
-export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "knowledgeBases" | "question" | "history"> & {
+export type AskOptions = Omit<
+  Request,
+  "$typeName" | "knowledgeBase" | "knowledgeBases" | "question" | "history" | "attachments"
+> & {
+  /** Files to ask about, which are not added to the knowledge base. */
+  attachments?: AttachedFile[];
   /** Other knowledge bases to answer from. The one that is asked has the weight 1. */
   also?: KnowledgeBases;
   /** Earlier turns, oldest first. */
@@ -58,9 +64,6 @@ export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "knowledg
 
 /** The maximum length of AskRequest.history. */
 const maxTurns = 200;
-
-/** The files of each answer's question, which follow-ups send again. They would bloat an answer's JSON. */
-const attachmentsOf = new WeakMap<object, NonNullable<Request["attachments"]>>();
 
 /** An answer that is being written. Iterating sends the question, and leaving the loop cancels the answer. */
 export class AnswerStream implements AsyncIterable<Statement> {
@@ -75,22 +78,23 @@ export class AnswerStream implements AsyncIterable<Statement> {
     options: AskOptions,
   ) {
     const { history = [], attachments = [], also, topN, retrieval, signal, ...rest } = options;
-    const earlierFiles = history.slice(-maxTurns).flatMap((turn) => attachmentsOf.get(turn) ?? []);
+    const turns = history.slice(-maxTurns);
     const request = {
       repeatFound: true,
       ...rest,
       ...(also ? { knowledgeBases: [{ knowledgeBase }, ...targetsOf(also)] } : { knowledgeBase }),
       question,
-      attachments: [...earlierFiles.map((file) => ({ ...file, bestEffort: true })), ...attachments],
-      history: history
-        .slice(-maxTurns)
-        .map((turn) => ({ question: turn.question, answer: "answer" in turn ? turn.answer : turn.text })),
+      history: turns.map((turn) => ({ question: turn.question, answer: "answer" in turn ? turn.answer : turn.text })),
       retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
     };
     this.answer = { question, text: "", statements: [], sources: [], hits: [], steps: [] };
-    attachmentsOf.set(this.answer, attachments);
-    // Progress keeps the stream alive while a slow model reads.
-    this.statements = this.receive({ ...request, progress: true }, signal);
+
+    const prepare = async (): Promise<Request> => ({
+      ...request,
+      attachments: await attachmentsFor(this.answer, attachments, turns),
+      progress: true, // keeps the stream alive while a slow model reads
+    });
+    this.statements = this.receive(prepare, signal);
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Statement> {
@@ -103,7 +107,8 @@ export class AnswerStream implements AsyncIterable<Statement> {
     return this.answer;
   }
 
-  private async *receive(request: Request, outer?: AbortSignal): AsyncGenerator<Statement> {
+  private async *receive(prepare: () => Promise<Request>, outer?: AbortSignal): AsyncGenerator<Statement> {
+    const request = await prepare();
     const leaving = new AbortController();
     const signal = outer ? AbortSignal.any([outer, leaving.signal]) : leaving.signal;
     try {

@@ -1,5 +1,6 @@
 export type { AccessOptions } from "./access.js";
 export type { AnswerStream, AskOptions, GeneratedAnswer, Statement } from "./ask.js";
+export type { AttachedFile } from "./attachments.js";
 export { Granary, type Options, type ScopedTokenOptions } from "./client.js";
 export * from "./errors.js";
 export type { BoxesOptions, Image, ImageOptions, Passage } from "./images.js";

@@ -43,6 +43,23 @@ test("L11: a follow-up keeps the attachment", async () => {
   for (const answer of [first, await kb.ask("And abroad?", { history: [first] })]) {
     assert.equal(answer.sources[0].citation, "contract.txt");
   }
+
+  await kb.add(new File(["Parental leave also applies abroad."], "leave.txt"), { wait: true });
+  const restored = JSON.parse(JSON.stringify(first));
+  assert.match((await kb.ask("And abroad?", { history: [restored] })).end.message, /contract\.txt/);
+});
+
+test("L11: every form of a file is attached with its content", async () => {
+  const kb = await new Granary().createKb("attach-forms-typescript");
+  const text = "Parental leave lasts twelve weeks.";
+  const file = new File([text], "contract.txt");
+  const contents = [text, file, await file.arrayBuffer()].map((content) => ({ name: file.name, content }));
+
+  for (const attached of [file, { name: file.name, text }, ...contents]) {
+    const [source] = (await kb.ask("How long is it?", { attachments: [attached] })).sources;
+    assert.deepEqual([source.citation, source.text], [file.name, text]);
+  }
+  await assert.rejects(kb.ask("How long is it?", { attachments: ["contract.txt"] }), TypeError);
 });
 
 test("K8: a statement has the time of its sentence", async () => {

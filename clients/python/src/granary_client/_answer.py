@@ -68,8 +68,8 @@ def turns(history: History) -> list[v1.Turn]:
     return [pair if isinstance(pair, v1.Turn) else v1.Turn(question=pair[0], answer=pair[1]) for pair in pairs]
 
 
-Attachments = Sequence[str | PathLike[str] | v1.Attachment]
-"""The files of a question: paths, or attachments with their content."""
+Attachments = Sequence[str | PathLike[str] | tuple[str, bytes] | v1.Attachment]
+"""The files of a question: paths, pairs of a name and content, or messages."""
 
 
 def files(attachments: Attachments, history: History) -> list[v1.Attachment]:
@@ -82,11 +82,18 @@ def files(attachments: Attachments, history: History) -> list[v1.Attachment]:
     for file in earlier:
         file.best_effort = True
 
-    return earlier + [file if isinstance(file, v1.Attachment) else _read(Path(file)) for file in attachments]
+    return earlier + [_attachment(file) for file in attachments]
 
 
-def _read(path: Path) -> v1.Attachment:
-    return v1.Attachment(name=path.name, content=path.read_bytes())
+def _attachment(file: object) -> v1.Attachment:
+    match file:
+        case v1.Attachment():
+            return file
+        case str() | PathLike():
+            return v1.Attachment(name=Path(file).name, content=Path(file).read_bytes())
+        case (str(name), bytes(content)):
+            return v1.Attachment(name=name, content=content)
+    raise TypeError("an attachment must be a path, a pair of a name and bytes, or a v1.Attachment")
 
 
 def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:
