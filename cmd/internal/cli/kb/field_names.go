@@ -3,10 +3,12 @@ package kb
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -23,16 +25,21 @@ func noteMisspelledFields(
 	fields *granaryv1.FieldsConfig,
 ) {
 	keys := metadataFields(fields.GetHidden() + "," + fields.GetSearched())
-	if len(keys) == 0 {
-		return
+	out.NoteUnknownKeys(likelyTypos(unknownKeys(ctx, s, kb, keys)))
+}
+
+// unknownKeys returns the keys of those fields that no document has.
+func unknownKeys(ctx context.Context, s *cmdutil.Session, kb string, fields []string) []*granaryv1.UnknownKey {
+	if len(fields) == 0 {
+		return nil
 	}
 
-	req := &granaryv1.ListFacetsRequest{KnowledgeBase: kb, Fields: keys, MaxValues: 1}
+	req := &granaryv1.ListFacetsRequest{KnowledgeBase: kb, Fields: fields, MaxValues: 1}
 	res, err := cmdutil.Call(ctx, s, s.Search.ListFacets, req)
 	if err != nil {
-		return // the update has succeeded, and this is only advice
+		return nil // the update has succeeded, and this is only advice
 	}
-	out.NoteUnknownKeys(likelyTypos(res.GetUnknownKeys()))
+	return res.GetUnknownKeys()
 }
 
 // metadataFields returns the plain names in a list such as "name^3, cost, internal_*" as fields of facets.
@@ -55,4 +62,24 @@ func likelyTypos(unknown []*granaryv1.UnknownKey) []*granaryv1.UnknownKey {
 		isCovered := strings.HasPrefix(strings.ToLower(k.GetSuggestion())+".", strings.ToLower(k.GetKey())+".")
 		return k.GetSuggestion() == "" || isCovered
 	})
+}
+
+// noteUnknownRankingFields names a popularity or group field that no document has. Unlike searched and hidden fields,
+// these must be exact metadata keys.
+func noteUnknownRankingFields(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	kb string,
+	set *granaryv1.RetrievalConfig,
+) {
+	popularity, _ := settings.ParsePopularityField(set.GetPopularityField())
+
+	var fields []string
+	for _, key := range slices.Compact([]string{popularity, settings.MetadataKeyOf(set.GetGroupBy())}) {
+		if key != "" {
+			fields = append(fields, "metadata."+strconv.Quote(key))
+		}
+	}
+	out.NoteUnknownKeys(unknownKeys(ctx, s, kb, fields))
 }

@@ -245,6 +245,7 @@ indexed again. With --prepare, the command waits for that first, so that they ke
 		return out.Show(res, err, func() {
 			printKnowledgeBase(out, res.GetKnowledgeBase())
 			noteMisspelledFields(ctx, s, out, args[0], set.Config.GetFields())
+			noteUnknownRankingFields(ctx, s, out, args[0], set.Config.GetRetrieval())
 		})
 	})
 	return cmd
