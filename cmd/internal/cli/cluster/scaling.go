@@ -19,7 +19,7 @@ func newScalingPlanCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "scaling-plan",
 		Short: "Show the recommended number of nodes, with reasons",
 		Long: `Shows the current and recommended number of instances for each group: api (serves clients),
-processing (owns knowledge bases) and vector search. LOAD is the current load and EXPECTED the
+processing (owns knowledge bases), workers and vector search. LOAD is the current load and EXPECTED the
 15-minute forecast, both in fully utilized instances. This command changes nothing;
 granary-autoscaler applies the plan.`,
 		Example: `  granary cluster scaling-plan

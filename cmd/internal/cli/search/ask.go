@@ -30,7 +30,7 @@ func NewAskCmd(a *cmdutil.App) *cobra.Command {
 	cmd := a.WithClientFlags(&cobra.Command{
 		Use:   "ask KB QUESTION...",
 		Short: "Answer a question from a knowledge base, with citations (RAG)",
-		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
+		Long: `Searches the knowledge base and has an LLM write an answer from the results. Each sentence
 is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
 listed below the answer. If no passage answers the question, a note says so.
 Figures that the cited passages do not support are marked "not in the source".
@@ -82,7 +82,7 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 			wait = s.Timeout
 		}
 
-		printer := &answerPrinter{Printer: out, asked: time.Now()}
+		printer := &answerPrinter{Printer: out, asked: time.Now(), hasFiles: len(req.GetAttachments()) > 0}
 		if !out.JSON {
 			return ask(ctx, s, req, wait, printer.show)
 		}
@@ -140,6 +140,16 @@ type answerPrinter struct {
 
 	asked        time.Time
 	notedReading bool
+	hasFiles     bool
+}
+
+func (r *answerPrinter) noteReading() {
+	r.notedReading = true
+	if r.hasFiles {
+		r.Notef("the attachments are being read; with OCR or an LLM on a CPU, that can take several minutes")
+		return
+	}
+	r.Notef("the LLM is reading; on a CPU, that can take several minutes")
 }
 
 func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
@@ -163,8 +173,7 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 	case m.GetQueuePosition() > 0:
 		r.Notef("waiting for other answers to finish: number %d in the queue", m.GetQueuePosition())
 	case isProgress(m) && !r.begun && !r.notedReading && time.Since(r.asked) >= slowAnswer:
-		r.notedReading = true
-		r.Notef("the LLM is reading; on a CPU, that can take several minutes")
+		r.noteReading()
 	case m.GetStatement() != nil:
 		r.statement(m.GetStatement())
 	case m.GetEnd() != nil:
