@@ -46,6 +46,7 @@ func History(earlier ...*Answer) func(*granaryv1.AskRequest) {
 		for _, a := range earlier[max(0, len(earlier)-maxTurns):] {
 			r.History = append(r.History, &granaryv1.Turn{Question: a.Question, Answer: a.Text()})
 			r.Attachments = append(r.Attachments, a.attachments...)
+			nameLostFiles(r, a)
 		}
 	}
 }

@@ -30,6 +30,21 @@ func forFollowUps(r *granaryv1.AskRequest) (out []*granaryv1.Attachment) {
 	return out
 }
 
+// nameLostFiles adds the names of the files that an answer has read and that the request lacks, as after the answer was
+// restored from JSON. The server then says that it has left them out, and keeps what the history quotes from reviewers.
+func nameLostFiles(r *granaryv1.AskRequest, a *Answer) {
+	if len(a.attachments) > 0 {
+		return
+	}
+
+	for _, h := range a.Hits {
+		hasName := func(file *granaryv1.Attachment) bool { return file.GetName() == h.GetDisplayName() }
+		if h.GetAttachment() != "" && !slices.ContainsFunc(r.GetAttachments(), hasName) {
+			r.Attachments = append(r.Attachments, &granaryv1.Attachment{Name: h.GetDisplayName(), BestEffort: true})
+		}
+	}
+}
+
 // CheckAttachments fails if a message has the passages of an answer, but none from the files of its request. Servers up
 // to 0.7.0 ignore attachments. [KB.Ask] makes this check itself.
 func CheckAttachments(r *granaryv1.AskRequest, m *granaryv1.AskResponse) error {
