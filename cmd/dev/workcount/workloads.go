@@ -7,8 +7,10 @@ import (
 	"math"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/internal/ctxtime"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -77,8 +79,7 @@ func (s *server) ingestion() workload {
 	}
 }
 
-// fill adds four long documents. Many small ones would be batched and merged into segments as timing has it, which
-// changes the statements of a search by 7 %.
+// fill adds four long documents.
 func (s *server) fill(ctx context.Context) error {
 	var manuals []object
 	for i := range 4 {
@@ -90,7 +91,25 @@ func (s *server) fill(ctx context.Context) error {
 			"access":     object{"allow": []object{{"principals": []string{fmt.Sprint("group:g", i%2)}}}},
 		})
 	}
-	return s.load(ctx, "manuals", manuals...)
+
+	if err := s.load(ctx, "manuals", manuals...); err != nil {
+		return err
+	}
+	return s.awaitCompaction(ctx, "manuals")
+}
+
+// awaitCompaction waits until an idle index has merged its segments. That happens on a timer, and saves a search 6 % of
+// its statements, so the machine's speed would decide which workloads gain.
+func (s *server) awaitCompaction(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+
+	for {
+		err := s.call(ctx, "QualityService/GetAnalytics", object{"knowledgeBase": id}, `"segments":1`)
+		if err == nil || ctxtime.Sleep(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 // load waits for each record, because otherwise timing would decide the order of the index's segments.
