@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"strings"
 
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/english"
@@ -62,6 +63,7 @@ type compoundFinder struct {
 	index    *compoundIndex
 	part     compoundPart
 	stemmers [len(compoundLanguages)]*analysis.Stemmer
+	stems    map[[2]string]string // by language and word
 
 	found []uint64 // a term in the upper half, and a document in the lower one
 }
@@ -89,7 +91,7 @@ func (f *compoundFinder) addSpelling(at uint32) {
 		doc := s.docOf(chunk)
 		if own := f.stemmerOf(doc); own != stemmer {
 			stemmer = own
-			if matches = isPart || f.part.isInflectedIn(bare, stemmer); matches {
+			if matches = isPart || f.endsInInflection(bare, stemmer); matches {
 				term, matches = f.termOf(at, word, stemmer)
 			}
 		}
@@ -97,6 +99,23 @@ func (f *compoundFinder) addSpelling(at uint32) {
 			f.found = append(f.found, uint64(term)<<32|uint64(doc))
 		}
 	}
+}
+
+// endsInInflection reports whether a compound ends in a form of the part that only a stemmer knows: talo, kerrostalossa.
+func (f *compoundFinder) endsInInflection(compound string, stemmer *analysis.Stemmer) bool {
+	at := strings.LastIndex(compound, f.part.base)
+	return at > 0 && f.stem(compound[at:], stemmer) == f.stem(f.part.word, stemmer)
+}
+
+// stem memoizes its results, because thousands of compounds end in the same few words.
+func (f *compoundFinder) stem(word string, stemmer *analysis.Stemmer) string {
+	key := [2]string{stemmer.Language, word}
+	stem, ok := f.stems[key]
+	if !ok {
+		stem = stemmer.Stem(word)
+		put(&f.stems, key, stem)
+	}
+	return stem
 }
 
 // stemmerOf returns the stemmer of a document that may contain compounds.

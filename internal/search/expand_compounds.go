@@ -109,12 +109,6 @@ func (p compoundPart) isIn(compound string) bool {
 	return hasPart(compound, p.word, p.base) || p.isUnfinished && startsLaterPart(compound, p.word)
 }
 
-// isInflectedIn reports whether a compound ends in a form of the part that only a stemmer knows: talo, kerrostalossa.
-func (p compoundPart) isInflectedIn(compound string, stemmer *analysis.Stemmer) bool {
-	at := strings.LastIndex(compound, p.base)
-	return at > 0 && stemmer.Stem(compound[at:]) == stemmer.Stem(p.word)
-}
-
 // isInEnglish reports whether the part begins an English word, or one of two words that make it up. So "coat" is in
 // "raincoat", but "table" is not in "portable", nor "ring" in "bearing".
 func (p compoundPart) isInEnglish(compound string) bool {
