@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/english"
 )
@@ -136,7 +137,10 @@ func (f *compoundFinder) isEnglishLookalike(word, language string, doc, chunk ui
 	case !isUnknown && !f.seg.isRecord(doc), !english.IsWord(word):
 		return false
 	}
-	return f.index.english.has(chunk) || !f.part.isInEnglish(word)
+
+	// An article must not cost a record's name its matches: "child" finds "The Boxcar Children" like "Little Children".
+	isEnglishSentence := f.index.english.has(chunk) && f.seg.docs[doc].mediaType != kb.RecordType
+	return isEnglishSentence || !f.part.isInEnglish(word)
 }
 
 // termOf returns the term under which a language indexes a spelling. Stemming would take most of the time of a search.

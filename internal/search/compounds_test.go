@@ -29,6 +29,7 @@ func TestShortEnglishNamesMatchOnlyByRealParts_K3(t *testing.T) {
 		"Kindergarten",
 		"Eettafel",
 		"Skrivbord", "Printing paper",
+		"The Boxcar Children", "The portable radio",
 	)
 
 	for query, want := range map[string]string{
@@ -37,6 +38,7 @@ func TestShortEnglishNamesMatchOnlyByRealParts_K3(t *testing.T) {
 		"ring":        "#Dichtungsring #Earrings",
 		"port":        "",
 		"print":       "#Printing paper",
+		"child":       "#The Boxcar Children",
 		"coat":        "#Raincoat",
 		"ball":        "#Football",
 		"maschine":    "#Kaffeemaschine #Waschmaschine A",
