@@ -47,8 +47,8 @@ test-integration: build ## Install their tools and run the other tests: PostgreS
 	@deploy/test.sh integration
 
 .PHONY: test-long
-test-long: build ## Run all tests with more seeds, full sizes, every store and protocol, and the race detector
-	@deploy/test.sh long
+test-long: build ## Run all tests with more seeds, full sizes, every store and protocol, and the race detector; resumes (PARTS)
+	@deploy/test-long.sh
 
 .PHONY: test-collector
 test-collector: build ## Send traces to the receiver of OpenTelemetry's own Collector

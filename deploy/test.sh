@@ -3,7 +3,7 @@
 #
 #   short         the scenarios and the core packages. It needs only Go, and installs nothing.
 #   integration   all other tests, and the race detector. It installs their tools (deploy/provide.sh).
-#   long          both, with repetition (internal/testkit/testsize).
+#   long PART     a part of both, with repetition (internal/testkit/testsize). deploy/test-long.sh runs all parts.
 #
 # PACKAGES narrows a tier to some packages of the main module, and TESTFLAGS is passed to go test.
 # SLOWEST lists that many of the slowest packages and tests.
@@ -45,7 +45,7 @@ export GRANARY_TEST_BINARY=${GRANARY_TEST_BINARY:-$PWD/bin/granary}
 tier=${1:-short}
 [ "$tier" != long ] || export GRANARY_TEST_LONG=1
 timeout=30m
-[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=4h
+[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=90m # a part takes at most 30 minutes on two idle cores
 
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
 # detector sees nothing there, at half the cost of all tests.
@@ -153,34 +153,28 @@ smaller_runs() {
 
 	# This comes after the end-to-end tests, because they check the resident memory of servers.
 	trade_memory_for_speed
-	[ -n "${GRANARY_TEST_LONG:-}" ] || concurrent_tests
+	concurrent_tests
+}
+
+# in_process_packages lists the slowest first, so that none is left running alone at the end.
+in_process_packages() {
+	packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/{postgres,sealed,backup} \
+		./cmd/granary ./actors ./internal/pipeline/{transcribe,ocr,sandbox} ./... | grep -vE '/deploy/(e2e|acceptance)$'
+}
+
+# The driver of key services and the autoscaler are modules of their own.
+other_modules() {
+	[ -z "${PACKAGES:-}" ] || return 0
+	(cd cmd/granary-kms && go_test ./...)
+	(cd cmd/granary-autoscaler && go_test ./...)
 }
 
 integration_tier() {
 	start_beside smaller_runs
 	trade_memory_for_speed
 
-	# The slowest packages start first, so that none is left running alone at the end.
-	local all rest
-	all=$(packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/{postgres,sealed,backup} \
-		./cmd/granary ./actors ./internal/pipeline/{transcribe,ocr,sandbox} ./... | grep -vE '/deploy/(e2e|acceptance)$')
-	rest=$(grep -vFx "$core_packages" <<<"$all")
-
-	# The long tier repeats all packages with the race detector, except those that start no goroutine.
-	if [ -n "${GRANARY_TEST_LONG:-}" ]; then
-		local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
-		run "$rest" -skip "$released"
-		run_with_race_detector "$(grep -vE "$sequential" <<<"$all")"
-	else
-		run "$(grep -vE "$concurrent" <<<"$rest")" -skip "$released"
-	fi
-
-	# The driver of key services and the autoscaler are modules of their own.
-	if [ -z "${PACKAGES:-}" ]; then
-		(cd cmd/granary-kms && go_test ./...)
-		(cd cmd/granary-autoscaler && go_test ./...)
-	fi
-
+	run "$(in_process_packages | grep -vFx "$core_packages" | grep -vE "$concurrent")" -skip "$released"
+	other_modules
 	wait_beside
 }
 
@@ -195,6 +189,42 @@ deployments() {
 	make release RELEASEFLAGS="-only debs -platforms linux/$(go env GOARCH) -out $root/build/deb" &&
 		RELEASE=build/deb PACKAGES=with_the_guides deploy/packages.sh ||
 		echo "FAIL the guides with the Debian package" | tee -a "$log" "$results/failed"
+}
+
+# long_part runs a part of the long tier. Where one part picks tests by name, another skips the same names, so that a
+# new test always belongs to a part.
+long_part() {
+	local e2e=$module/deploy/e2e nodes=$module/cmd/internal/node combinations=$module/cmd/testkit/combinations
+	local browser='^TestTheConsole' clusters='^TestCluster' sequences='^TestPermissionsAndErasureHoldInAnyOrder'
+
+	# These packages start no goroutine, so the race detector would find nothing.
+	local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
+	local others
+	others=$(in_process_packages | grep -vFx -e "$nodes" -e "$combinations")
+
+	# The end-to-end tests check the resident memory of servers.
+	[[ $1 =~ ^(browser|clusters|end-to-end|deployments)$ ]] || trade_memory_for_speed
+
+	case $1 in
+	core) short_tier ;;
+	packages)
+		run "$(grep -vFx "$core_packages" <<<"$others")" -skip "$released"
+		other_modules
+		;;
+	nodes) run "$nodes" ;;
+
+	browser) run "$e2e" -count 1 -run "$browser" ;;
+	clusters) run "$e2e" -count 1 -parallel 6 -run "$clusters" ;;
+	end-to-end) run "$e2e" -count 1 -parallel 6 -skip "$browser|$clusters" ;;
+	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
+
+	overlaps) run "$combinations" -skip "$sequences" ;;
+	sequences-embedded | sequences-postgres) run "$combinations" -run "$sequences/${1#sequences-}" ;;
+
+	race) run_with_race_detector "$(grep -vE "$sequential" <<<"$others")" ;;
+	race-nodes) run_with_race_detector "$nodes"$'\n'"$combinations" ;;
+	*) echo "test: the long tier has no part $1" >&2 && exit 2 ;;
+	esac
 }
 
 print_left_out() {
@@ -234,11 +264,10 @@ integration)
 	;;
 long)
 	provide_tools # the core packages have long tests with PostgreSQL
-	(short_tier)
-	integration_tier
-	[ -n "${PACKAGES:-}" ] || deployments
+	long_part "${2:?name a part, or run make test-long}"
+	[ -e "$log" ] || exit 0 # PACKAGES belong to other parts
 	;;
-*) echo "usage: $0 short|integration|long" >&2 && exit 2 ;;
+*) echo "usage: $0 short|integration|long PART" >&2 && exit 2 ;;
 esac
 
 if [ ! -e "$log" ]; then
