@@ -15,7 +15,7 @@ const sessionKey = "granary.session";
 /** Where a tab keeps a question while its user signs in again. */
 export const draftKey = "granary.draft";
 
-function readStored<T>(key: string): T | undefined {
+export function readStored<T>(key: string): T | undefined {
   try {
     return JSON.parse(localStorage.getItem(key) ?? "null") ?? undefined;
   } catch {

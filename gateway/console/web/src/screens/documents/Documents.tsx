@@ -36,7 +36,7 @@ export default function Documents({ kb }: { kb: string }): ReactNode {
       {(base) => (
         <Suspense fallback={<Spinner />}>
           {drafts ? (
-            <Drafts kb={kb} />
+            <Drafts kb={kb} uid={base.uid} />
           ) : address.has("tables") ? (
             <Tables kb={kb} base={base} />
           ) : (

@@ -1,16 +1,21 @@
 import { Button, Text } from "@mantine/core";
 import type { Folder } from "@v1/access_rule_pb";
 import type { ReactNode } from "react";
-import { session } from "../../api/session";
+import { readStored } from "../../api/session";
 import { useValue, Value } from "../../api/value";
 import { Dialog } from "../../ui/Dialog";
 import { useDialog } from "../../ui/forms";
 import { describeReaders, type Rule, RuleFields, ruleIn } from "../../ui/RuleFields";
 import { describeFolder } from "./folders/paths";
 
-/** The access rule for new uploads, by the uid of a knowledge base. It stays while other screens are shown. */
-const rules = new Value<Record<string, Rule | undefined>>({});
-session.subscribe(() => rules.set({}));
+const storageKey = "granary.uploadRules";
+
+/**
+ * The access rule for new uploads, by the uid of a knowledge base, which differs between tenants. All tabs share it, and
+ * it outlasts the session: a rule that ended unnoticed would open the next upload to everyone.
+ */
+const rules = new Value<Record<string, Rule | undefined>>(readStored(storageKey) ?? {});
+addEventListener("storage", ({ key }) => key === storageKey && rules.set(readStored(storageKey) ?? {}));
 
 export function useUploadRule(uid: string): Rule | undefined {
   return useValue(rules)[uid];
@@ -22,6 +27,7 @@ export function UploadRule({ uid, folder }: { uid: string; folder?: Folder }): R
   const { dialog, open, close } = useDialog();
   function choose(form: FormData): void {
     rules.set({ ...rules.get(), [uid]: ruleIn(form) });
+    localStorage.setItem(storageKey, JSON.stringify(rules.get()));
     close();
   }
   return (
@@ -39,8 +45,9 @@ export function UploadRule({ uid, folder }: { uid: string; folder?: Folder }): R
           onClose={close}
         >
           <Text size="sm">
-            The rule applies to the files and URLs that you add here until you reload the page. To protect later uploads
-            too, restrict their folder instead.
+            The rule applies to the files and URLs that you add to this knowledge base or its drafts from now on. This
+            browser keeps it until you change it or clear all fields. To protect other people's uploads too, restrict
+            the folder instead.
           </Text>
           <RuleFields id={rule?.id} rule={rule} />
         </Dialog>

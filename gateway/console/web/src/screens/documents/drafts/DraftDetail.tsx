@@ -12,6 +12,7 @@ import { ErrorAlert, QueryResult } from "../../../ui/QueryResult";
 import { RelativeTime } from "../../../ui/RelativeTime";
 import { useUrlParams } from "../../../ui/urlParams";
 import { AddDocuments } from "../AddDocuments";
+import { UploadRule, useUploadRule } from "../UploadRule";
 import { partTimeoutMs, requestFor } from "../upload";
 import { getUploadQueue, type Target } from "../uploadQueue";
 import { ChunkSizes, useChunking } from "./ChunkSizes";
@@ -33,17 +34,18 @@ function targetOf(kb: string, draft: string): Target {
   };
 }
 
-export function DraftDetail({ kb, name }: { kb: string; name: string }): ReactNode {
+export function DraftDetail({ kb, uid, name }: { kb: string; uid: string; name: string }): ReactNode {
   const read = useCallQuery(getDraft, { name }, { gcTime: 0 });
-  return <QueryResult of={read}>{({ draft }) => draft && <DraftEditor kb={kb} draft={draft} />}</QueryResult>;
+  return <QueryResult of={read}>{({ draft }) => draft && <DraftEditor kb={kb} uid={uid} draft={draft} />}</QueryResult>;
 }
 
-function DraftEditor({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
+function DraftEditor({ kb, uid, draft }: { kb: string; uid: string; draft: Draft }): ReactNode {
   const { name, sources } = draft;
   const [address, change] = useUrlParams();
   const [, navigate] = useLocation();
   const target = targetOf(kb, name);
   const { busy } = useValue(getUploadQueue(target).shown);
+  const access = useUploadRule(uid);
   const chunking = useChunking();
   const commit = useCallMutation(commitDraft);
   const discard = useCallMutation(deleteDraft);
@@ -70,7 +72,8 @@ function DraftEditor({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
   return (
     <Section title={draft.displayName || "Draft"} about={about} actions={actions}>
       <ErrorAlert error={commit.error} />
-      <AddDocuments kb={kb} target={target} slim={sources.length > 0} />
+      <AddDocuments kb={kb} target={target} slim={sources.length > 0} access={access} />
+      <UploadRule uid={uid} />
       {sources.length > 0 && <EstimateAndPreview kb={kb} draft={draft} />}
       {address.get("do") === "discard" && (
         <Dialog

@@ -13,7 +13,7 @@ import { DraftDetail } from "./DraftDetail";
 
 const { createDraft, listDrafts } = DraftService.method;
 
-export default function Drafts({ kb }: { kb: string }): ReactNode {
+export default function Drafts({ kb, uid }: { kb: string; uid: string }): ReactNode {
   const [address] = useUrlParams();
   const id = address.get("draft");
   return (
@@ -21,7 +21,11 @@ export default function Drafts({ kb }: { kb: string }): ReactNode {
       <Anchor component={Link} size="sm" mr="auto" to={`/kbs/${kb}/documents${id ? "?drafts=1" : ""}`}>
         ← All {id ? "drafts" : "documents"}
       </Anchor>
-      {id ? <DraftDetail key={id} kb={kb} name={`knowledgeBases/${kb}/drafts/${id}`} /> : <AllDrafts kb={kb} />}
+      {id ? (
+        <DraftDetail key={id} kb={kb} uid={uid} name={`knowledgeBases/${kb}/drafts/${id}`} />
+      ) : (
+        <AllDrafts kb={kb} />
+      )}
     </>
   );
 }

@@ -1,1 +1,0 @@
-import{fn as e,jn as t}from"./index-DVEwGrCf.js";var n=t();function r({found:t}){let r=t.corrections.map(({original:e,corrected:t,additional:n})=>`“${e}” to “${t}”${n?` (both were searched)`:``}`);return r.length>0&&n.jsxs(e,{color:`blue`,role:`status`,children:[`Corrected `,r.join(`, `),`. Put a word in quotation marks to search for it as typed.`]})}export{r as t};

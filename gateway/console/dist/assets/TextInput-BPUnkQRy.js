@@ -1,1 +1,0 @@
-import{jn as e,kn as t,xn as n}from"./index-DVEwGrCf.js";import{t as r}from"./InputBase-1HgAfVT8.js";var i=e(),a=n(e=>{let n=t([`Input`,`InputWrapper`,`TextInput`],null,e);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

@@ -1,1 +1,0 @@
-import{jn as e}from"./index-DVEwGrCf.js";import{t}from"./Badge-DdcAdLvy.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};

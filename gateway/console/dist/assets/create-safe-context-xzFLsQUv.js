@@ -1,1 +1,0 @@
-import{lr as e,rr as t}from"./index-DVEwGrCf.js";var n=e(t(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};
