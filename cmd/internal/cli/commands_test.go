@@ -304,11 +304,12 @@ func sampleUsage() *granaryv1.Usage {
 			ResetTime:   at(7),
 		},
 		{
-			Metric:    "storage_bytes",
-			Limit:     10_000_000_000,
-			Base:      10_000_000_000,
-			Used:      1_234_567_890,
-			Remaining: 8_765_432_110,
+			Metric:        "storage_bytes",
+			Limit:         10_000_000_000,
+			Base:          10_000_000_000,
+			Used:          1_234_567_890,
+			GrantedUnused: 200_000_000,
+			Remaining:     8_565_432_110,
 		},
 		{
 			Metric:        "documents_per_knowledge_base",

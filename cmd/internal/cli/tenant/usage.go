@@ -21,8 +21,8 @@ func NewUsageCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Show your tenant's usage of quotas and rate limits",
 		Long: `Shows the usage and the remainder of each limit. Rate limits on API calls and vector operations
 apply to fixed UTC windows. A tenant that stays below a rate limit accumulates burst capacity, which
-REMAINING includes. Capacity that a node has reserved but not used counts as neither used nor
-remaining.
+REMAINING includes. Nodes and knowledge bases reserve capacity ahead of its use. You can still use
+it, but it counts as neither used nor remaining, so a note below the table lists it.
 
 --recount recomputes usage from the journals and source files, and compares it with the counters.
 The drift is 0 when no work is in progress.
@@ -84,10 +84,37 @@ drift.`,
 func showUsage(o *output.Printer, res proto.Message, u *granaryv1.Usage, err error) error {
 	return o.Show(res, err, func() {
 		printQuotas(o, u.GetQuotas())
+		explainReservations(o, u.GetQuotas())
 		if u.GetAttachmentBytes() > 0 {
 			o.Notef("note: attachments take %s of the remaining storage bytes", o.Size(u.GetAttachmentBytes()))
 		}
 	})
+}
+
+// explainReservations accounts for the capacity that is neither used nor remaining. It writes notes instead of a
+// column, because scripts read the table by position.
+func explainReservations(o *output.Printer, quotas []*granaryv1.Quota) {
+	var lines []string
+	for _, q := range quotas {
+		reserved := q.GetGrantedUnused()
+		if reserved == 0 || q.GetBase() >= settings.Unlimited {
+			continue
+		}
+
+		text := o.Number(reserved) + ", held by nodes for your next requests"
+		switch q.GetMetric() {
+		case "storage_bytes":
+			text = o.Size(reserved) + ", held by knowledge bases for uploads, and released when another needs it"
+		case "concurrent_processing":
+			text = o.Number(reserved) + ", held by nodes for your next documents"
+		}
+		lines = append(lines, metricText(q)+": "+text)
+	}
+
+	if len(lines) > 0 {
+		o.Notef("note: REMAINING leaves out these reservations, which you can still use:")
+		o.Notef("  %s", strings.Join(lines, "\n  "))
+	}
 }
 
 func printQuotas(o *output.Printer, quotas []*granaryv1.Quota) {
