@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { expect } from "@playwright/test";
 
 /** The directory of an unpacked Keycloak, which `make test-long` installs. */
 export const distribution = process.env.GRANARY_TEST_KEYCLOAK;
@@ -63,6 +64,27 @@ export class Keycloak {
         });
       }
     });
+    await this.extendAdminTokens();
+  }
+
+  /**
+   * An admin's token lasts a minute, and `kcadm.sh` renews it only in its last seconds. On a busy machine, it expires
+   * between that check and the request. The realms that users sign in to keep their defaults.
+   */
+  private async extendAdminTokens(): Promise<void> {
+    const login = { grant_type: "password", client_id: "admin-cli", username: "admin", password: adminPassword };
+    const granted = await fetch(`${this.url}/realms/master/protocol/openid-connect/token`, {
+      method: "POST",
+      body: new URLSearchParams(login),
+    });
+    expect(granted.status).toBe(200);
+
+    const updated = await fetch(`${this.url}/admin/realms/master`, {
+      method: "PUT",
+      headers: { Authorization: `Bearer ${(await granted.json()).access_token}`, "Content-Type": "application/json" },
+      body: JSON.stringify({ accessTokenLifespan: 30 * 60 }),
+    });
+    expect(updated.status).toBe(204);
   }
 
   /** Runs a shell script that has `kcadm.sh` on its path. */
