@@ -131,7 +131,9 @@ test("K8: hits of subtitles show their time in the console and the widget @long"
   await open("/home", { tenant: admin });
   await page.getByLabel("Question", { exact: true }).fill("sluice gate");
   await button(page, "Search").click();
-  await page.getByRole("button", { name: "talk.vtt, 1:04:07–1:04:12" }).click();
+  const result = page.getByRole("article", { name: "Result 1" });
+  await expect(result).toContainText("1:04:07–1:04:12");
+  await result.getByRole("button", { name: "talk.vtt" }).click();
   await expect(page.getByRole("complementary", { name: "Cited passage" })).toContainText(fact);
   await expect(page.getByRole("button", { name: "Play from" })).toHaveCount(0);
 
