@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -51,6 +52,13 @@ type soak struct {
 	shareURL string
 
 	settings *v1.CreateKnowledgeBaseRequest // of every second knowledge base
+
+	injected []injectedFault // read only after the faults have ended
+}
+
+type injectedFault struct {
+	name  string
+	began time.Time
 }
 
 // A4, E5, I3: a cluster serves a steady data set for a long time, through faults, erasures, revocations, syncs and
@@ -214,11 +222,22 @@ func (s *soak) injectFaults(running context.Context) {
 	random := rand.New(rand.NewPCG(c.seed, 0))
 	repeat(running, *soakFaultEvery, func(n int) {
 		f, began := faults[n%len(faults)], time.Now()
+		s.injected = append(s.injected, injectedFault{f.name, began})
 		if err := f.run(s.t.Context(), random, f.victim); err != nil {
 			s.t.Errorf("%s: %v", f.name, err)
 		}
 		s.t.Logf("%s fault %d: %s, for %.1f s", clockTime(began), n+1, f.name, time.Since(began).Seconds())
 	})
+}
+
+// faultBefore names the last fault that began before a time.
+func (s *soak) faultBefore(at time.Time) string {
+	for n, f := range slices.Backward(s.injected) {
+		if f.began.Before(at) {
+			return fmt.Sprintf("fault %2d, %s", n+1, f.name)
+		}
+	}
+	return "no fault"
 }
 
 // keyFile returns the file with the key that signs the cluster's tokens.

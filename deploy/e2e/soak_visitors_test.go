@@ -3,11 +3,12 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +38,9 @@ type visitors struct {
 
 // visit is one request with its retries.
 type visit struct {
+	method      string
 	began       time.Time
+	failed      time.Time // when the first attempt did
 	took        time.Duration
 	first, last error // of its attempts
 }
@@ -101,10 +104,12 @@ func (v *visitors) send(ctx context.Context, n int) visit {
 
 // timeVisit calls a method with the retries of the client library.
 func timeVisit[Req, Res any](ctx context.Context, method func(context.Context, Req) (Res, error), req Req) visit {
-	v := visit{began: time.Now()}
+	v := visit{method: strings.TrimSuffix(reflect.TypeFor[Req]().Elem().Name(), "Request"), began: time.Now()}
 	attempt := func(ctx context.Context, req Req) (Res, error) {
 		res, err := method(ctx, req)
-		v.first = cmp.Or(v.first, err)
+		if err != nil && v.first == nil {
+			v.first, v.failed = err, time.Now()
+		}
 		return res, err
 	}
 
@@ -140,22 +145,21 @@ func (v *visitors) report() {
 	}
 }
 
-// describeFailures lists the bursts of failed attempts, whose times can be compared with those of the faults.
+// describeFailures classifies the failed first attempts by the last fault before their end, and by their error.
 func (v *visitors) describeFailures() string {
-	const burstGap = 5 * time.Second
-
 	var out strings.Builder
-	failed := slices.DeleteFunc(slices.Clone(v.visits), func(r visit) bool { return r.first == nil })
-	start := 0
-	for i, r := range failed {
+	counts := map[string]int{}
+	for _, r := range v.visits {
 		if r.last != nil {
 			fmt.Fprintf(&out, "%s failed for good: %v\n", clockTime(r.began), r.last)
 		}
-		if i+1 == len(failed) || failed[i+1].began.Sub(r.began) > burstGap {
-			fmt.Fprintf(&out, "%s to %s: %d first attempts failed, the last with %v\n",
-				clockTime(failed[start].began), clockTime(r.began), i+1-start, r.first)
-			start = i + 1
+		if r.first != nil {
+			counts[fmt.Sprintf("%s: %s: %v", v.soak.faultBefore(r.failed), r.method, r.first)]++
 		}
+	}
+
+	for _, class := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(&out, "%3d after %s\n", counts[class], class)
 	}
 	return out.String()
 }
