@@ -30,6 +30,7 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/internal/tracing"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -193,6 +194,8 @@ type Status struct {
 	Ready func(context.Context) error
 	// Writable returns why grains cannot be loaded or written, in a text that is safe to publish; nil: they always can.
 	Writable func() error
+	// Outages says how long requests wait for the database or another node; by default they do not.
+	Outages outage.Config
 	// Full reports that the disk is too full to add data; nil: it never is.
 	Full func() bool
 	// Allows reports whether all nodes know a feature, so that none ignores a part of a request; nil: they do.

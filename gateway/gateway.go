@@ -136,8 +136,8 @@ func (g *Gateway) Handler() http.Handler { return g.handler }
 // apiServer holds the RPCs that need a tenant's credential.
 func (g *Gateway) apiServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.auth.Authenticate, g.noticeSearches, g.refuseWhenFull, reserveMemory, g.validate,
-		receiveUpload, g.cacheReads)
+		g.deadline, g.holdThroughOutages(), g.auth.Authenticate, g.noticeSearches, g.refuseWhenFull, reserveMemory,
+		g.validate, receiveUpload, g.cacheReads)
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	members.Register(s, g.backend, members.Config{
 		Passwords:     g.cfg.Passwords,

@@ -184,16 +184,11 @@ func (c *Controller) await(
 	limit time.Duration,
 	grow func(context.Context) error,
 ) error {
-	size := int64(waiterBytes)
-	if r.ProtoMajor > 1 {
-		size = max(size, lengthUpTo(r.ContentLength, StreamWindow))
-	}
-
-	place := c.waiting.Open(account)
-	defer place.Release()
-	if !place.TryGrow(size, size) {
+	release, ok := c.takePlace(account, r)
+	if !ok {
 		return busyError()
 	}
+	defer release()
 
 	// Clients retry a refusal, but not a deadline that has passed.
 	if deadline, ok := ctx.Deadline(); ok {
@@ -209,6 +204,29 @@ func (c *Controller) await(
 		return ctx.Err()
 	}
 	return busyError()
+}
+
+// TakePlace counts a request among those that wait, unless there are too many of them, or of its account.
+func TakePlace(ctx context.Context, account string) (release func(), ok bool) {
+	b, ok := ctx.Value(bodyKey{}).(*body)
+	if !ok {
+		return nil, false
+	}
+	return b.controller.takePlace(account, b.request)
+}
+
+func (c *Controller) takePlace(account string, r *http.Request) (release func(), ok bool) {
+	size := int64(waiterBytes)
+	if r.ProtoMajor > 1 {
+		size = max(size, lengthUpTo(r.ContentLength, StreamWindow))
+	}
+
+	place := c.waiting.Open(account)
+	if !place.TryGrow(size, size) {
+		place.Release()
+		return nil, false
+	}
+	return place.Release, true
 }
 
 func busyError() *apierror.Error {

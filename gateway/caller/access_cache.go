@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
+	"granary.dev/granary/internal/outage"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -47,6 +48,7 @@ const (
 	accessTimeout    = 2 * time.Second        // default timeout of a request to the tenant
 	accessAttempts   = 5                      // for responses that are stale on arrival
 	accessRetryDelay = time.Second            // after a failed request
+	heldRetryDelay   = 100 * time.Millisecond // the same for calls that are held through an outage
 	accessIdleTime   = 10 * time.Minute       // entries idle for this long are evicted first
 	maxCachedCallers = 1 << 16                // callers remembered
 
@@ -198,13 +200,28 @@ func elapsed(then, now time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }
 
-// lookupAccess returns what a tenant reports about a caller. It retries a response that is stale on arrival, because
-// the first request often has to activate the tenant.
+// lookupAccess returns what a tenant reports about a caller. It waits through a short outage of the tenant.
 func (auth *Authenticator) lookupAccess(ctx context.Context, id accessKey) (t accessResult, err error) {
+	retryDelay := accessRetryDelay
+	outage.Hold(ctx, id.tenant, func() bool {
+		t, err = auth.lookupFresh(ctx, id, retryDelay)
+		retryDelay = heldRetryDelay
+		return !t.fresh && (err == nil || IsUnavailable(err) || errors.Is(err, context.DeadlineExceeded))
+	})
+	return t, err
+}
+
+// lookupFresh retries a response that is stale on arrival, because the first request often has to activate the tenant.
+// A failure is reused for retryDelay.
+func (auth *Authenticator) lookupFresh(
+	ctx context.Context,
+	id accessKey,
+	retryDelay time.Duration,
+) (t accessResult, err error) {
 	e := auth.cache.entry(id, auth.now())
 	auth.awaitRecheck(ctx, func() *nodev1.Access {
 		for range accessAttempts {
-			if t, err = auth.lookupOnce(ctx, id, e); t.fresh || err != nil {
+			if t, err = auth.lookupOnce(ctx, id, e, retryDelay); t.fresh || err != nil {
 				break
 			}
 		}
@@ -213,7 +230,12 @@ func (auth *Authenticator) lookupAccess(ctx context.Context, id accessKey) (t ac
 	return t, err
 }
 
-func (auth *Authenticator) lookupOnce(ctx context.Context, id accessKey, e *accessEntry) (t accessResult, err error) {
+func (auth *Authenticator) lookupOnce(
+	ctx context.Context,
+	id accessKey,
+	e *accessEntry,
+	retryDelay time.Duration,
+) (t accessResult, err error) {
 	now := auth.now()
 	e.mu.Lock()
 	if m := auth.cfg.Meters; m != nil && (e.calls == nil || e.calls.Ended()) {
@@ -229,7 +251,7 @@ func (auth *Authenticator) lookupOnce(ctx context.Context, id accessKey, e *acce
 		t.access, t.checkedAt, t.fresh = e.access, e.checkedAt, true
 		e.mu.Unlock()
 		return t, nil
-	case elapsed(e.failed, now) < accessRetryDelay:
+	case elapsed(e.failed, now) < retryDelay:
 		t.access, err = e.access, e.err
 		e.mu.Unlock()
 		return t, err
@@ -280,6 +302,10 @@ func Unreachable() error {
 // admits only searches, with the token's own roles. A knowledge base serves those only as stale results while the
 // store is down, when nothing can be revoked either.
 func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p Principal) (Principal, error) {
+	if isSearch(spec.Procedure) {
+		ctx = outage.FailFast(ctx) // admit decides whether it waits
+	}
+
 	t, err := auth.lookupAccess(ctx, p.cacheKey())
 	if err != nil && ctx.Err() != nil {
 		return p, ctx.Err()

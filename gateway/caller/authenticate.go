@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/scopedtoken"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -107,7 +108,22 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 		if !ok {
 			return errors.New("gateway: call without call info")
 		}
-		expires, err := auth.identify(ctx, spec, info.RequestHeader().Values("Authorization"), who)
+
+		credentials := info.RequestHeader().Values("Authorization")
+		expires, err := auth.identify(ctx, spec, credentials, who)
+
+		// Only the message of a search tells whether it takes stale results, or waits for its tenant like any other call.
+		serve := next
+		if err == nil && FromContext(ctx).Principal.Unverified && outage.MayHold(ctx) {
+			search := peekSearch(stream)
+			stream = search
+			if search.needsTenant() {
+				expires, err = auth.identify(ctx, connect.Spec{}, credentials, who)
+			} else {
+				serve = auth.servingStale(next, search, credentials, who)
+			}
+		}
+
 		if err != nil {
 			if apierror.Is(err, apierror.ReasonUnauthenticated) {
 				info.ResponseHeader().Set("WWW-Authenticate", `Bearer realm="granary"`)
@@ -146,7 +162,7 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 				}
 			}()
 		}
-		return rpc.PreferCause(ctx, next(ctx, spec, stream))
+		return rpc.PreferCause(ctx, serve(ctx, spec, stream))
 	}
 }
 

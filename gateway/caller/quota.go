@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -77,11 +78,7 @@ func (auth *Authenticator) charge(ctx context.Context, info *connect.CallInfo, e
 	p := &FromContext(ctx).Principal
 	var limits [5]rateLimit
 	for i, l := range auth.appendRateLimits(limits[:0], p, endUser, user) {
-		take := l.account.Take
-		if l.endUser {
-			take = l.account.TakeForEndUser
-		}
-		s, err := take(ctx)
+		s, err := l.take(ctx, p.Tenant)
 		if s.Base > 0 && s.Base < settings.Unlimited &&
 			(i == 0 || !p.Scoped) { // end users see only their token's usage
 			l.report(info.ResponseHeader(), s)
@@ -104,6 +101,20 @@ type rateLimit struct {
 	period  time.Duration
 	account Account
 	endUser bool // the call must leave the share that is reserved for editors and admins
+}
+
+// take spends a token. It waits for an unavailable tenant, unless the call can do without this limit.
+func (l rateLimit) take(ctx context.Context, tenantID string) (s tenant.TokenState, err error) {
+	take := l.account.Take
+	if l.endUser {
+		take = l.account.TakeForEndUser
+	}
+
+	outage.Hold(ctx, tenantID, func() bool {
+		s, err = take(ctx)
+		return IsUnavailable(err) && l.policy != policyEndUser
+	})
+	return s, err
 }
 
 // appendRateLimits appends the limits of a call. The narrowest comes first, so that a call which it

@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -92,7 +93,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 		pc.MaxConnIdleTime, pc.HealthCheckPeriod = pooledIdleTime, pooledIdleTime/2
 		pc.MinConns = 1 // a full pooler might not give the last one back
 	}
-	pc.PingTimeout = time.Second
+	pc.PingTimeout, pc.ShouldPing = time.Second, shouldPing
 	pc.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
 		var accepted int32
 		err := c.QueryRow(ctx, adjustSession, pgx.QueryExecModeExec, millis(2*statement)).Scan(nil, nil, &accepted)
@@ -115,6 +116,12 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	return p, nil
+}
+
+// shouldPing says which connections are checked before use. Besides idle ones, as in pgx, these are the ones for a
+// request that may be held: a write into a dead connection would be in doubt, and could not be repeated.
+func shouldPing(ctx context.Context, conn pgxpool.ShouldPingParams) bool {
+	return conn.IdleDuration > time.Second || outage.MayHold(ctx)
 }
 
 // newPool returns a pool that still lacks its connections.

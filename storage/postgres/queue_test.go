@@ -31,7 +31,7 @@ func flood(t *testing.T, p tenantPools, n int, do func()) (wait func()) {
 	var all sync.WaitGroup
 	for range n {
 		all.Go(func() {
-			err := p.forTenant("noisy").guarded(t.Context(), func(context.Context) error { do(); return nil })
+			err := p.forTenant("noisy").runQueued(t.Context(), func(context.Context) error { do(); return nil })
 			if err != nil && !errors.Is(err, storeapi.ErrUnavailable) {
 				t.Error(err)
 			}
@@ -49,7 +49,7 @@ func TestAnotherTenantGetsTheNextConnection_B6(t *testing.T) {
 		defer flood(t, p, 50, func() { time.Sleep(time.Second); served++ })()
 
 		before := 0
-		err := p.forTenant("quiet").guarded(t.Context(), func(context.Context) error { before = served; return nil })
+		err := p.forTenant("quiet").runQueued(t.Context(), func(context.Context) error { before = served; return nil })
 		if err != nil || before != 1 {
 			t.Errorf("served after %d operations of the other tenant: %v", before, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -54,28 +55,40 @@ type tenantPool struct {
 }
 
 func (t tenantPool) read(ctx context.Context, run func(context.Context, querier) error) error {
-	return t.guarded(ctx, func(ctx context.Context) error { return t.pool.readOn(ctx, t.as(run)) })
+	return t.guarded(ctx, (*pool).readOn, run)
 }
 
 func (t tenantPool) write(ctx context.Context, run func(context.Context, querier) error) error {
 	crashpoint.Here("statement")
-	return t.guarded(ctx, func(ctx context.Context) error { return t.pool.writeOn(ctx, t.as(run)) })
+	return t.guarded(ctx, (*pool).writeOn, run)
 }
 
 func (t tenantPool) transact(ctx context.Context, run func(context.Context, querier) error) error {
-	return t.guarded(ctx, func(ctx context.Context) error { return t.pool.transactOn(ctx, t.as(run)) })
+	return t.guarded(ctx, (*pool).transactOn, run)
 }
 
-func (t tenantPool) guarded(ctx context.Context, do func(context.Context) error) error {
-	err := t.runQueued(ctx, do)
+// guarded runs an operation behind the tenant's queue and the circuit breaker. One that a request makes itself, such as
+// storing an upload, is held through a short outage if it has sent no statement yet.
+func (t tenantPool) guarded(
+	ctx context.Context,
+	on func(*pool, context.Context, func(context.Context, batchQuerier) error) error,
+	run func(context.Context, querier) error,
+) (err error) {
+	hasBegun := false
+	asTenant := func(ctx context.Context, w batchQuerier) error {
+		hasBegun = true
+		return run(ctx, scoped{wire: w, tenant: t.tenant})
+	}
+
+	outage.Hold(ctx, t.tenant, func() bool {
+		err = t.runQueued(ctx, func(ctx context.Context) error { return on(t.pool, ctx, asTenant) })
+		return !hasBegun && (breaker.IsRejected(err) || isServerDown(err))
+	})
+
 	if breaker.IsRejected(err) {
 		return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	return err
-}
-
-func (t tenantPool) as(run func(context.Context, querier) error) func(context.Context, batchQuerier) error {
-	return func(ctx context.Context, w batchQuerier) error { return run(ctx, scoped{wire: w, tenant: t.tenant}) }
 }
 
 // scoped precedes each statement with one that sets the tenant. Both are sent in one round trip and, outside a

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/outage"
 )
 
 // Bridge sends calls to grains through the cluster.
@@ -27,13 +28,44 @@ type Bridge struct {
 // Connect sets the cluster. Call it once, before the first grain is activated.
 func (b *Bridge) Connect(node *cluster.Node) { b.node = node }
 
-// Ask implements rpc.Grains and grain.Asker.
+// Ask implements rpc.Grains and grain.Asker. A request's call is held through a short outage if it may be resent.
 func (b *Bridge) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
-	if actors.MayResend(m) {
-		ctx = cluster.WithSafe(ctx)
+	to := cluster.Identity{Kind: kind, Tenant: tenant, ID: id}
+	if !actors.MayResend(m) {
+		return b.ask(ctx, to, m)
 	}
 
-	reply, err := b.node.Ask(ctx, cluster.Identity{Kind: kind, Tenant: tenant, ID: id}, m)
+	ctx = cluster.WithSafe(ctx)
+	return resendThroughOutage(ctx, tenant, func() (proto.Message, error) { return b.ask(ctx, to, m) })
+}
+
+// resendThroughOutage repeats a call that its grain could not serve. What a grain has decided is in its reply, and is
+// final.
+func resendThroughOutage(
+	ctx context.Context,
+	tenant string,
+	ask func() (proto.Message, error),
+) (reply proto.Message, err error) {
+	var inDoubt error
+	outage.Hold(ctx, tenant, func() bool {
+		reply, err = ask()
+		if apierror.Is(err, apierror.ReasonInDoubt) {
+			inDoubt = err
+			return true
+		}
+		return apierror.Is(err, apierror.ReasonUnavailable)
+	})
+
+	// The last attempt may say that nothing was changed, which it cannot know of an earlier one.
+	if err != nil && inDoubt != nil {
+		return nil, inDoubt
+	}
+	return reply, err
+}
+
+func (b *Bridge) ask(ctx context.Context, to cluster.Identity, m proto.Message) (proto.Message, error) {
+	// A grain on this node gets the context. It must not wait, because it holds slots that other tenants need.
+	reply, err := b.node.Ask(outage.FailFast(ctx), to, m)
 	if err != nil {
 		return nil, toAPIError(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/replication"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/outage"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -27,7 +28,7 @@ func (r ReplicaNetwork) AskReplica(
 	m *nodev1.KnowledgeBaseCall,
 ) (*nodev1.KnowledgeBaseReply, error) {
 	out, err := r.Bridge.node.AskOn(
-		ctx,
+		outage.FailFast(ctx), // as in [Bridge.ask]
 		node,
 		cluster.Identity{Kind: grain.KindReplica, Tenant: id.Tenant, ID: id.ID},
 		m,

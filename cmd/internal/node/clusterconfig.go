@@ -53,6 +53,9 @@ type ClusterConfig struct {
 	// Lease is how long an unresponsive node keeps its partitions. It must be the same on all nodes. Default
 	// 3s.
 	Lease time.Duration `yaml:"lease"`
+	// OutageWait is how long requests wait for the database, or for the failover of their tenant. With 0 they fail
+	// at once. Default 8s.
+	OutageWait *time.Duration `yaml:"outage_wait"`
 	// RollbackWindow is how long the previous release can still start after all nodes were upgraded. New
 	// features are enabled when it ends. Default 24h.
 	RollbackWindow time.Duration `yaml:"rollback_window"`
@@ -62,6 +65,14 @@ type ClusterConfig struct {
 
 // maxStoreConnections is more than a PostgreSQL server can use from one node.
 const maxStoreConnections = 1000
+
+const (
+	// defaultOutageWait covers a restart of PostgreSQL or the failover of a node, and ends before the 10 s after which
+	// impatient clients and proxies give up.
+	defaultOutageWait = 8 * time.Second
+	// maxOutageWait is half of the longest deadline of a unary call.
+	maxOutageWait = 30 * time.Second
+)
 
 // isCluster reports whether the node uses PostgreSQL, which other nodes may share.
 func (c *Completed) isCluster() bool { return c.Store != "" }
@@ -91,6 +102,7 @@ func (c *Completed) defaultCluster() {
 	if c.Cluster.Lease == 0 {
 		c.Cluster.Lease = protocol.DefaultTiming().TTL
 	}
+	c.Cluster.OutageWait = cmp.Or(c.Cluster.OutageWait, new(defaultOutageWait))
 	if c.Cluster.RollbackWindow == 0 {
 		c.Cluster.RollbackWindow = 24 * time.Hour
 	}
@@ -145,6 +157,9 @@ func (c *Completed) checkCluster() error {
 	}
 	if k.Lease < time.Second || k.Lease > time.Minute {
 		return configErrorf("cluster.lease: %v must be between 1s and 1m", k.Lease)
+	}
+	if *k.OutageWait < 0 || *k.OutageWait > maxOutageWait {
+		return configErrorf("cluster.outage_wait: %v must be between 0s and %v", *k.OutageWait, maxOutageWait)
 	}
 	if k.RollbackWindow < 0 {
 		return configErrorf("cluster.rollback_window: %v must not be negative", k.RollbackWindow)

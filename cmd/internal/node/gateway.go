@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"time"
 
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/cmd/internal/clusterops"
@@ -13,6 +14,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/connector/registry"
+	"granary.dev/granary/internal/outage"
 )
 
 // startGateway starts to serve the API on the port that listen has opened.
@@ -104,6 +106,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			Version:  version(),
 			Ready:    n.ready,
 			Writable: n.writable,
+			Outages:  n.outages(),
 			Full:     n.isDiskFull,
 			Allows:   n.allows,
 		},
@@ -170,6 +173,22 @@ func (n *Node) gatewayAsker() rpc.Grains {
 		return n.grains.EmbeddingQueries(n.grains.UsingReplicas(n.asker))
 	}
 	return n.asker
+}
+
+// outages says how long requests wait for the database or another node. The embedded store has neither.
+func (n *Node) outages() outage.Config {
+	if !n.cfg.isCluster() {
+		return outage.Config{}
+	}
+
+	wait := *n.cfg.Cluster.OutageWait
+	return outage.Config{Wait: wait, DatabaseDownFor: func() time.Duration {
+		// A database that was replaced never returns, and the node rejoins only after its requests have ended.
+		if n.database.Replaced().Err() != nil {
+			return wait
+		}
+		return n.heartbeat.FailingFor()
+	}}
 }
 
 // Addr returns the address of the API. Call it only on a node with the gateway role.

@@ -62,6 +62,14 @@ func (h *Heartbeat) IsWritable(tolerance time.Duration) bool {
 	return since == nil || time.Since(*since) < tolerance
 }
 
+// FailingFor returns how long heartbeats have been failing, or 0 if the last one succeeded.
+func (h *Heartbeat) FailingFor() time.Duration {
+	if since := h.failingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
 // RecoveredAt returns when the last database outage ended, or the zero time if there was none.
 func (h *Heartbeat) RecoveredAt() time.Time {
 	if at := h.recoveredAt.Load(); at != nil {

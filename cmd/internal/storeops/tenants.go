@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/outage"
 )
 
 // OwnerRows is the part of a store that [Tenants] reads.
@@ -35,6 +36,8 @@ func (t Tenants) TenantIDs(ctx context.Context, after string, limit int) ([]stri
 // Exists reports whether a tenant has events of its own. It only reads the store, whereas activating the grain of
 // a name that somebody typed would write a row.
 func (t Tenants) Exists(ctx context.Context, id string) (bool, error) {
+	ctx = outage.FailFast(ctx) // anybody can make up names, and each would get its own share of the waiting places
+
 	owner, err := t.Store.Owner(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: id, ID: id})
 	if errors.Is(err, storeapi.ErrNotFound) {
 		return false, nil
