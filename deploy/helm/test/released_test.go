@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"sigs.k8s.io/yaml"
@@ -20,8 +21,8 @@ type releasedChart struct {
 	commit string
 	// changed matches the fields that differ on purpose from what it rendered. All others must be equal.
 	changed *regexp.Regexp
-	// lacks names an installation with values that it did not have.
-	lacks string
+	// lacks names the installations with values that it did not have.
+	lacks []string
 }
 
 func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
@@ -32,10 +33,14 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 			`|/env/GRANARY_(REDIS_PASSWORD|QDRANT_API_KEY|STORE_FILE)/|/(password|api_key)_file$` +
 			`|/items/(redis-password|qdrant-api-key)/|/volume(s|Mounts)/store/` +
 			`|/env/(KUBERNETES_CA|GRANARY_INSTALLATION)/|/metricRelabelings/`),
-		lacks: inACompany,
+		lacks: []string{inACompany, withSlack},
 	}.compare)
 
-	t.Run("0.7.0", releasedChart{commit: "bc0ef38d", changed: regexp.MustCompile(changedInAnyRelease)}.compare)
+	t.Run("0.7.0", releasedChart{
+		commit:  "bc0ef38d",
+		changed: regexp.MustCompile(changedInAnyRelease),
+		lacks:   []string{withSlack},
+	}.compare)
 }
 
 func (r releasedChart) compare(t *testing.T) {
@@ -67,7 +72,7 @@ func (r releasedChart) compare(t *testing.T) {
 
 	files := map[string]string{"a copy of all defaults": string(defaults)}
 	for name, values := range installations {
-		if name != r.lacks {
+		if !slices.Contains(r.lacks, name) {
 			files[name] = values
 		}
 	}

@@ -24,8 +24,11 @@ const (
 	namespace  = "granary"
 )
 
-// inACompany names the only installation with values that 0.6.0 did not have.
-const inACompany = "in a company's cluster"
+// These installations have values that the chart of an earlier release rejects.
+const (
+	inACompany = "in a company's cluster"
+	withSlack  = "with the Slack bot"
+)
 
 // installations are values that people may install with, by what they are for.
 var installations = map[string]string{
@@ -54,6 +57,9 @@ redis: {enabled: false}
 `,
 	"with Granary's own autoscaler": `
 autoscaler: {enabled: true, hosts: 2-9}
+networkPolicies: {clients: [{podSelector: {matchLabels: {app: web}}}]}
+`,
+	withSlack: `
 slack: {enabled: true, publicURL: "https://granary.example.com", channels: {C024BE91L: [handbook, faq]}}
 networkPolicies: {clients: [{podSelector: {matchLabels: {app: web}}}]}
 `,
