@@ -26,12 +26,20 @@ func queuedPools(t *testing.T, answers func() int64) tenantPools {
 	}
 }
 
+// runWithoutServer calls do where an operation would take its connection.
+func runWithoutServer(t *testing.T, p tenantPool, do func()) error {
+	return p.guarded(t.Context(), func(*pool, context.Context, func(context.Context, batchQuerier) error) error {
+		do()
+		return nil
+	}, nil)
+}
+
 // flood starts operations of a tenant, and returns a function that waits for their end.
 func flood(t *testing.T, p tenantPools, n int, do func()) (wait func()) {
 	var all sync.WaitGroup
 	for range n {
 		all.Go(func() {
-			err := p.forTenant("noisy").runQueued(t.Context(), func(context.Context) error { do(); return nil })
+			err := runWithoutServer(t, p.forTenant("noisy"), do)
 			if err != nil && !errors.Is(err, storeapi.ErrUnavailable) {
 				t.Error(err)
 			}
@@ -49,7 +57,7 @@ func TestAnotherTenantGetsTheNextConnection_B6(t *testing.T) {
 		defer flood(t, p, 50, func() { time.Sleep(time.Second); served++ })()
 
 		before := 0
-		err := p.forTenant("quiet").runQueued(t.Context(), func(context.Context) error { before = served; return nil })
+		err := runWithoutServer(t, p.forTenant("quiet"), func() { before = served })
 		if err != nil || before != 1 {
 			t.Errorf("served after %d operations of the other tenant: %v", before, err)
 		}
