@@ -7,7 +7,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # The parts with the widest range of tests come first, and those that repeat them last.
-all_parts=(browser end-to-end clusters nodes packages core deployments overlaps race race-nodes sequences-{embedded,postgres})
+all_parts=(
+	browser end-to-end clusters nodes packages core deployments overlaps
+	race race-nodes sequences-{embedded,postgres-1,postgres-2}
+)
 
 for part in ${PARTS:-}; do
 	if [[ " ${all_parts[*]} " != *" $part "* ]]; then
@@ -55,11 +58,11 @@ done
 
 for part in "${all_parts[@]}"; do
 	if [[ " ${failed[*]:-} " == *" $part "* ]]; then
-		printf 'test-long: %-19s FAILED, see %s\n' "$part" "$state/$part.log"
+		printf 'test-long: %-21s FAILED, see %s\n' "$part" "$state/$part.log"
 	elif has_passed "$part"; then
-		printf 'test-long: %-19s passed in %s s\n' "$part" "$(cut -d ' ' -f 2 "$state/$part.passed")"
+		printf 'test-long: %-21s passed in %s s\n' "$part" "$(cut -d ' ' -f 2 "$state/$part.passed")"
 	elif [ -n "$sources" ]; then
-		printf 'test-long: %-19s has yet to pass with these sources\n' "$part"
+		printf 'test-long: %-21s has yet to pass with these sources\n' "$part"
 	fi
 done
 [ "${#failed[@]}" -eq 0 ]

@@ -219,7 +219,9 @@ long_part() {
 	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
 
 	overlaps) run "$combinations" -skip "$sequences" ;;
-	sequences-embedded | sequences-postgres) run "$combinations" -run "$sequences/${1#sequences-}" ;;
+	sequences-embedded) run "$combinations" -run "$sequences/embedded" ;;
+	sequences-postgres-1) run "$combinations" -run "$sequences/postgres/[0-4]$" ;; # by the last digit of the seed
+	sequences-postgres-2) run "$combinations" -run "$sequences/postgres/[5-9]$" ;;
 
 	race) run_with_race_detector "$(grep -vE "$sequential" <<<"$others")" ;;
 	race-nodes) run_with_race_detector "$nodes"$'\n'"$combinations" ;;
