@@ -22,6 +22,31 @@ func withStaleAccess(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
 	return m
 }
 
+// At the start of an outage, the lease still holds, but the texts of the hits cannot be read.
+func TestHitsWithoutTextAreMarkedAsStale_E4(t *testing.T) {
+	t.Parallel()
+	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
+		c.mustAdd("doc", page("alpha", 2))
+		c.ready("doc")
+		c.found("alpha")
+
+		a.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
+		r, err := a.direct("notes", staleCall("alpha", 0))
+		if hits := r.GetSearch().GetHits(); err != nil || len(hits) != 2 || hits[0].GetText() != "" {
+			t.Fatalf("want two hits without text, got %v, %v", r, err)
+		}
+		if !r.GetSearch().GetStale() {
+			t.Error("hits without text are not marked as stale")
+		}
+
+		a.faults.on("ChunksByRef", nil)
+		if r, err := a.direct("notes", staleCall("alpha", 0)); err != nil || r.GetSearch().GetStale() {
+			t.Errorf("after the outage: %v, %v", r, err)
+		}
+	})
+}
+
 // With the store down and the lease expired, only a search that allows stale results is served. It is
 // served from memory and marked as stale.
 func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {

@@ -28,7 +28,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 		Revision:        int64(res.Revision),
 		FallbackUsed:    method,
 		Message:         message,
-		Stale:           q.target.Stale,
+		Stale:           q.target.Stale || q.status.partial,
 		Applied:         q.appliedConfig(),
 		OnTheWay:        q.target.Pending,
 		InterimCount:    q.target.Interim.Documents,
