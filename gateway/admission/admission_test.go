@@ -60,3 +60,32 @@ func TestOrdinaryLoadPassesEachBudget_B6(t *testing.T) {
 		})
 	}
 }
+
+func TestOneTenantCannotTakeAllWaitingPlaces_B6(t *testing.T) {
+	serve := func(_ http.ResponseWriter, r *http.Request) {
+		var releases []func()
+		for range waitingBytes / waiterBytes {
+			if release, ok := TakePlace(r.Context(), "acme"); ok {
+				releases = append(releases, release)
+			}
+		}
+		if n := len(releases); n < 500 || n == waitingBytes/waiterBytes {
+			t.Fatalf("one tenant got %d places", n)
+		}
+
+		release, ok := TakePlace(r.Context(), "globex")
+		if !ok {
+			t.Fatal("no place is left for another tenant")
+		}
+		release()
+
+		releases[0]()
+		if _, ok := TakePlace(r.Context(), "acme"); !ok {
+			t.Error("a released place is not free again")
+		}
+	}
+
+	controller := New(smallGateway, nil, fair.NewGate(2), func(*http.Request) string { return "" })
+	request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", http.NoBody)
+	controller.Handler(http.HandlerFunc(serve)).ServeHTTP(httptest.NewRecorder(), request)
+}

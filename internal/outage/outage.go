@@ -19,6 +19,7 @@ import (
 
 	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/waits"
 )
 
 // quietTime is how long a tenant must go without failures before its long outage counts as over. It exceeds the pauses
@@ -108,8 +109,8 @@ func Poll(ctx context.Context, tenant string, step func() (again bool)) {
 }
 
 func repeat(ctx context.Context, tenant string, step func() bool) {
-	r := requestOf(ctx)
-	if r == nil {
+	r, began := requestOf(ctx), time.Now()
+	if r == nil || r.isLong(tenant, began) {
 		return
 	}
 
@@ -124,8 +125,8 @@ func repeat(ctx context.Context, tenant string, step func() bool) {
 		return
 	}
 	defer release()
+	defer waits.Outage.Record(ctx, began)
 
-	began := time.Now()
 	for attempt := 0; !r.isLong(tenant, began); attempt++ {
 		if ctxtime.Sleep(ctx, backoff.EqualJitter(retryBackoff.Delay(attempt))) != nil || !step() {
 			return

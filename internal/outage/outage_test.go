@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/outage"
+	"granary.dev/granary/internal/waits"
 )
 
 const (
@@ -115,6 +116,21 @@ func TestARequestIsHeldForHalfOfItsDeadline_E2(t *testing.T) {
 		f.expect(detached, "acme", forever, 0)
 
 		f.expect(ctx, "acme", time.Second, time.Second) // one impatient caller does not make the outage a long one
+	})
+}
+
+func TestOnlyHeldRequestsCountAsWaits_E4(t *testing.T) {
+	run(t, func(ctx context.Context, f *fixture) {
+		countBefore, sumBefore := waits.Outage.Total()
+
+		f.expect(ctx, "acme", 0, 0)
+		f.expect(ctx, "acme", forever, wait)
+		f.expect(ctx, "acme", forever, 0)
+
+		count, sum := waits.Outage.Total()
+		if count-countBefore != 1 || sum-sumBefore < wait {
+			f.t.Errorf("got %d waits of %v in all, want one of %v", count-countBefore, sum-sumBefore, wait)
+		}
 	})
 }
 

@@ -37,6 +37,7 @@ const (
 	IndexMemory    Resource = "index_memory"
 	Database       Resource = "database"
 	Answers        Resource = "answers"
+	Outage         Resource = "outage"
 )
 
 // The limits on calls to other servers.
@@ -51,7 +52,7 @@ const (
 // Resources lists all resources.
 var Resources = [...]Resource{
 	Search, Read, Rerank, Upload, Scan, Load, Background,
-	ProcessingSlot, Parser, PDFModule, Password, RequestMemory, IndexMemory, Database, Answers,
+	ProcessingSlot, Parser, PDFModule, Password, RequestMemory, IndexMemory, Database, Answers, Outage,
 	QueryEmbedding, PassageEmbedding, RerankingService, Transcription, Breaker,
 }
 
