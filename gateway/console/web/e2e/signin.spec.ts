@@ -31,6 +31,19 @@ isolatedTest(
   },
 );
 
+test("J1: a typed token stays while the sign-in methods are loaded again", async ({ page, server }) => {
+  const methods = "**/console/sign-in/ways";
+  await page.route(methods, (route) => route.fulfill({ status: 503 }));
+  await page.goto(`${server.url}/console/kbs`);
+  const field = page.getByLabel("Token or API key");
+  await field.fill("typed-meanwhile");
+
+  await page.unroute(methods);
+  await page.getByRole("button", { name: "Try again" }).click();
+  await expect(page.getByRole("button", { name: "Sign in with password" })).toBeVisible();
+  await expect(field).toHaveValue("typed-meanwhile");
+});
+
 test("J1: a server without a terminal shows no secret, and its tokens' files sign in", async ({ page, server }) => {
   await expect.poll(() => server.output).toContain(`${server.url}/console`);
   expect(server.output).not.toMatch(/#link=|eyJ/);

@@ -46,6 +46,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
   const issuers = ways.data?.issuers.filter((by) => by.operator || needs === "tenant") ?? [];
 
   // Tokens are for those who run the server. A browser that a member has signed in with is not theirs.
+  // Typing counts as asking, so that the field keeps its text while the sign-in methods are loaded again.
   const [asksForToken, setAsksForToken] = useState(false);
   const isDeveloper = ways.data?.development && !rememberedTenant();
   const showsTokens = asksForToken || isDeveloper || needs === "operator" || ways.isError;
@@ -96,7 +97,12 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
             )}
             {showsTokens ? (
               <>
-                <TokenForm needs={needs} busy={enter.isPending} onToken={(token) => enter.mutate([token])} />
+                <TokenForm
+                  needs={needs}
+                  busy={enter.isPending}
+                  onEdit={() => setAsksForToken(true)}
+                  onToken={(token) => enter.mutate([token])}
+                />
                 <TokenFile onFiles={enter.mutate}>
                   {ways.data?.development ? (
                     <>
@@ -126,15 +132,18 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
 function TokenForm({
   needs,
   busy,
+  onEdit,
   onToken,
 }: {
   needs: Kind;
   busy: boolean;
+  onEdit: () => void;
   onToken: (token: string) => void;
 }): ReactNode {
   const [token, setToken] = useState("");
   return (
     <form
+      onChange={onEdit}
       onSubmit={(event) => {
         event.preventDefault();
         onToken(token);

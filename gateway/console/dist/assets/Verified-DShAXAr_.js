@@ -1,1 +1,0 @@
-import{Mn as e}from"./index-D_XwIn4V.js";import{t}from"./Badge-YxoytFdz.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};
