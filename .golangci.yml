@@ -1,6 +1,6 @@
 version: "2"
 run:
-  timeout: 15m
+  timeout: 45m # with empty caches, a run takes about 15 CPU minutes
   modules-download-mode: readonly
 linters:
   default: none
