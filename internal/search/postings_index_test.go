@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -103,6 +104,9 @@ func TestSeveralCoresFindTheSameChunks_N8(t *testing.T) {
 		sc.turn = turn
 		expanded, _ := newExpander(sc).expandQuery(t.Context())
 		best, _ := sc.scoreWords(expanded.terms, sc.averageLength()).best(t.Context(), sc.allowed, 5)
+
+		// The chunks come in the order in which their windows have finished. A later stage ranks them.
+		slices.SortFunc(best, func(a, b scoredChunk) int { return cmp.Compare(a.chunk, b.chunk) })
 		return best
 	}
 
