@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/llm/llmtest"
+	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -127,6 +128,10 @@ func TestGrepCountsMentionsAndPagesThroughLines_L6(t *testing.T) {
 }
 
 func TestAPageIsReadByItsNumber_L6(t *testing.T) {
+	if testsize.Race {
+		t.Skip("with the race detector, compiling the PDF module exceeds the parse worker's memory limit")
+	}
+
 	w := start(t, node.AnswersConfig{}, nodetest.SharePDFModule)
 	w.upload("manual.pdf", pdfOf("Unpack it.", "Mount it.", "Wire it."))
 
