@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 # The parts with the widest range of tests come first, and those that repeat them last.
 all_parts=(
 	browser end-to-end clusters nodes packages core deployments overlaps
-	race race-nodes sequences-{embedded,postgres-1,postgres-2}
+	race race-internal race-nodes sequences-{embedded,postgres-1,postgres-2}
 )
 
 for part in ${PARTS:-}; do
@@ -24,7 +24,8 @@ mkdir -p "$state"
 
 # source_hash identifies the files that git does not ignore, whether or not they are committed.
 source_hash() (
-	export GIT_INDEX_FILE=$PWD/$state/index
+	export GIT_INDEX_FILE=$PWD/$state/index.$$ # another run may be hashing too
+	trap 'rm -f "$GIT_INDEX_FILE"' EXIT
 	git read-tree HEAD && git add --all && git write-tree
 )
 

@@ -199,6 +199,7 @@ long_part() {
 
 	# These packages start no goroutine, so the race detector would find nothing.
 	local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
+	local internal="^$module/internal/"
 	local others
 	others=$(in_process_packages | grep -vFx -e "$nodes" -e "$combinations")
 
@@ -223,7 +224,8 @@ long_part() {
 	sequences-postgres-1) run "$combinations" -run "$sequences/postgres/[0-4]$" ;; # by the last digit of the seed
 	sequences-postgres-2) run "$combinations" -run "$sequences/postgres/[5-9]$" ;;
 
-	race) run_with_race_detector "$(grep -vE "$sequential" <<<"$others")" ;;
+	race) run_with_race_detector "$(grep -vE "$sequential|$internal" <<<"$others")" ;;
+	race-internal) run_with_race_detector "$(grep -vE "$sequential" <<<"$others" | grep -E "$internal")" ;;
 	race-nodes) run_with_race_detector "$nodes"$'\n'"$combinations" ;;
 	*) echo "test: the long tier has no part $1" >&2 && exit 2 ;;
 	esac
@@ -249,8 +251,9 @@ module=$(go list -m)
 selected=$(packages ${PACKAGES:-./...})
 core_packages=$(packages "${core[@]}")
 
-log=$root/build/test.log
-results=$root/build/test-results
+# Each part of the long tier has files of its own, so that parts can run side by side.
+log=$root/build/test${2:+-$2}.log
+results=$root/build/test${2:+-$2}-results
 export TEST_EVENTS=$results/events
 rm -rf "$log" "$results"
 mkdir -p "$TEST_EVENTS"
