@@ -133,3 +133,31 @@ func TestAMemberThatComesBackWithoutItsArchiveStaysRestricted_M10(t *testing.T) 
 		}
 	}
 }
+
+func TestANewMemberOfAnArchiveThatLeftARestrictedFolderIsRestricted_M10(t *testing.T) {
+	env := newScenario(t, false)
+	env.archiveFile = "in/" + archiveName
+	env.prepare("archive: add", env.writeArchive)
+	env.prepare("connector: write", env.writeFile) // it stays, so the folder does not count as renamed
+	env.prepare("folder: set rule", func() {
+		env.setFolderRule("connector://"+env.connectorID()+"/in", &rule{allow: []string{"group:hr"}})
+	})
+	env.prepare("connector: archive moves", env.moveArchive)
+
+	isNew := func(name string) bool { return env.find(member, name) == nil }
+	name, added := memberPaths[slices.IndexFunc(memberPaths, isNew)], env.newText()
+	env.step(operation{name: "archive: add", run: func(env *testEnv) {
+		members := map[string]*text{name: added}
+		env.storeFile(env.archiveFile, env.zip(members))
+		env.putArchive(docVersion{}, members, nil)
+		env.sync()
+	}})
+
+	body := `{"name": "` + env.find(member, name).name + `"}`
+	for user, want := range map[string]bool{"ada": true, "bob": false} {
+		res := env.send(env.reader(user), rpc+"DocumentService/GetDocumentText", body)
+		if res.contains(added.marker) != want {
+			t.Errorf("%s gets: %s", user, res.body)
+		}
+	}
+}

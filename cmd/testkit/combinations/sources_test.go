@@ -89,7 +89,7 @@ func (env *testEnv) putArchive(e docVersion, members map[string]*text, hidden ma
 			env.erase(m)
 		case m == nil:
 			m = env.document(member, name)
-			m.guard = a.guard
+			m.guard, m.pastFolders = a.guard, a.pastFolders // the archive may have kept a folder's rule as its own
 			env.put(m, t, nil, e.public)
 		default:
 			if m.label = m.label.or(a.label...); !m.ownRule {
