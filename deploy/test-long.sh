@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 # The parts with the widest range of tests come first, and those that repeat them last.
 all_parts=(
 	browser end-to-end clusters nodes packages core deployments overlaps
-	race race-internal race-nodes sequences-{embedded,postgres-1,postgres-2}
+	race race-internal race-nodes sequences-{embedded,postgres}-{1,2}
 )
 
 for part in ${PARTS:-}; do

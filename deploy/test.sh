@@ -220,8 +220,9 @@ long_part() {
 	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
 
 	overlaps) run "$combinations" -skip "$sequences" ;;
-	sequences-embedded) run "$combinations" -run "$sequences/embedded" ;;
-	sequences-postgres-1) run "$combinations" -run "$sequences/postgres/[0-4]$" ;; # by the last digit of the seed
+	sequences-embedded-1) run "$combinations" -run "$sequences/embedded/[0-4]$" ;; # by the last digit of the seed
+	sequences-embedded-2) run "$combinations" -run "$sequences/embedded/[5-9]$" ;;
+	sequences-postgres-1) run "$combinations" -run "$sequences/postgres/[0-4]$" ;;
 	sequences-postgres-2) run "$combinations" -run "$sequences/postgres/[5-9]$" ;;
 
 	race) run_with_race_detector "$(grep -vE "$sequential|$internal" <<<"$others")" ;;
