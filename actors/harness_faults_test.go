@@ -145,19 +145,32 @@ func (f *faults) hasCrashed() bool {
 	return f.dead
 }
 
+// firstMatch returns a predicate that is true once, for the first operation that matches. A nil match takes any.
+// Operations can be concurrent, so it calls match under a lock: match may count, but must not block.
+func firstMatch(match func(op) bool) func(op) bool {
+	var mu sync.Mutex
+	found := false
+	return func(o op) bool {
+		mu.Lock()
+		defer mu.Unlock()
+
+		if found {
+			return false
+		}
+		found = match == nil || match(o)
+		return found
+	}
+}
+
 // failOnce makes the next matching operation fail with err. If applied is set, it takes effect first.
 func (f *faults) failOnce(name string, match func(op) bool, err error, applied bool) {
-	var once sync.Once
+	isFirst := firstMatch(match)
 	f.on(name, func(o op, do func() error) error {
-		out, mine := error(nil), false
-		if match == nil || match(o) {
-			once.Do(func() { mine = true })
-		}
-		if !mine {
+		if !isFirst(o) {
 			return do()
 		}
 		if applied {
-			if out = do(); out != nil {
+			if out := do(); out != nil {
 				return out
 			}
 		}
@@ -175,13 +188,9 @@ type heldOp struct {
 // returns the context's error.
 func (f *faults) hold(name string, match func(op) bool) *heldOp {
 	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
-	var once sync.Once
+	isFirst := firstMatch(match)
 	f.on(name, func(o op, do func() error) error {
-		mine := false
-		if match == nil || match(o) {
-			once.Do(func() { mine = true })
-		}
-		if !mine {
+		if !isFirst(o) {
 			return do()
 		}
 		close(h.entered)
@@ -201,13 +210,9 @@ func (f *faults) hold(name string, match func(op) bool) *heldOp {
 // holdIgnoringContext is like hold, but the operation stays blocked when its context ends.
 func (f *faults) holdIgnoringContext(name string, match func(op) bool) *heldOp {
 	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
-	var once sync.Once
+	isFirst := firstMatch(match)
 	f.on(name, func(o op, do func() error) error {
-		mine := false
-		if match == nil || match(o) {
-			once.Do(func() { mine = true })
-		}
-		if mine {
+		if isFirst(o) {
 			close(h.entered)
 			if err := <-h.resume; err != nil {
 				return err
