@@ -158,7 +158,7 @@ part d5 "$bench" cluster -granary "$granary" -tenants "$d5_tenants" -chunks "${d
 part p7 "$bench" failover -granary "$granary" -kills "$p7_kills"
 part p8 "$bench" quota
 part p9 "$bench" engine -idle 15s -granary "$granary" -chunks "$p9_chunks" -peer-up-to 100000
-part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000 -model builtin
+part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000 -model builtin -docs "${GRANARY_BENCH_DOCS:-}"
 if [ -n "${BENCH_LARGE:-}" ]; then
 	part p9 "$bench" engine -idle 15s -granary "$granary" -chunks 1000000 -per-document 1000 -memory 2000
 fi

@@ -42,7 +42,8 @@ func (r engineRun) nearest(
 
 // compareWithPgvector compares semantic search with pgvector, which searches only by vectors.
 func (r engineRun) compareWithPgvector(ctx context.Context) error {
-	if r.model != serviceModel || r.chunks > max(r.recallTo, r.peerUpTo) {
+	hasGroundTruth := r.model == serviceModel && r.docs == nil
+	if !hasGroundTruth || r.chunks > max(r.recallTo, r.peerUpTo) {
 		return nil
 	}
 	t := newGroundTruth(r.synthetic, r.corpus, r.chunks, func(int) bool { return true })

@@ -48,18 +48,27 @@ func underLoad(connections, n int, cpu func() (time.Duration, error), call func(
 
 // request returns a top-10 search with a new query.
 func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
-	query := r.corpus.question(int(r.asked.Add(1)), r.chunks)
 	return &granaryv1.SearchRequest{
 		KnowledgeBase: "kb",
-		Query:         query,
+		Query:         r.nextQuery(),
 		Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))},
 	}
 }
 
+func (r engineRun) nextQuery() string {
+	n := int(r.asked.Add(1))
+	if r.docs != nil {
+		return r.docs.queries[n]
+	}
+	return r.corpus.question(n, r.chunks)
+}
+
+// loadRounds is how often a load is sent. The texts of hits are cached in memory, so the first rounds are slower.
+const loadRounds = 5
+
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
-	// The texts of hits are cached in memory, so a server that has just started is slower.
 	var first, many loadResult
-	for round := range 5 {
+	for round := range loadRounds {
 		var err error
 		if many, err = r.searchConcurrently(ctx, r.server.api, mode); err != nil {
 			return err

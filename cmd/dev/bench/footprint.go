@@ -5,9 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
-	"os"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -42,25 +39,6 @@ func generateTexts(perDoc, size int) (texts []string) {
 		texts = append(texts, c.document(len(texts), (len(texts)+1)*perDoc))
 	}
 	return texts
-}
-
-// readMarkdown returns the files of a folder in the order of their names, until they have size bytes in all.
-func readMarkdown(folder string, size int) (texts []string, err error) {
-	docs := os.DirFS(folder)
-	err = fs.WalkDir(docs, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !strings.HasSuffix(name, ".md") || size <= 0 {
-			return err
-		}
-		text, err := fs.ReadFile(docs, name)
-		if len(text) > 0 {
-			texts, size = append(texts, strings.ToValidUTF8(string(text), "")), size-len(text)
-		}
-		return err
-	})
-	if err == nil && len(texts) == 0 {
-		err = fmt.Errorf("%s has no Markdown files", folder)
-	}
-	return texts, err
 }
 
 func measureFootprint(ctx context.Context, f *fleet, texts []string, kind string) error {
