@@ -125,13 +125,7 @@ func TestAMemberThatComesBackWithoutItsArchiveStaysRestricted_M10(t *testing.T) 
 	// This rule makes the copy look up the folders of all its documents again.
 	env.switchKB("copy")
 	env.setFolderRule(wholeKB, everyone)
-	body := `{"name": "knowledgeBases/copy/documents/` + path.Base(wanted.name) + `"}`
-	for user, want := range map[string]bool{"ada": true, "bob": false} {
-		res := env.send(env.reader(user), rpc+"DocumentService/GetDocumentText", body)
-		if res.contains(wanted.current.marker) != want {
-			t.Errorf("%s gets: %s", user, res.body)
-		}
-	}
+	env.checkOnlyHRReads("knowledgeBases/copy/documents/"+path.Base(wanted.name), wanted.current)
 }
 
 func TestANewMemberOfAnArchiveThatLeftARestrictedFolderIsRestricted_M10(t *testing.T) {
@@ -153,11 +147,16 @@ func TestANewMemberOfAnArchiveThatLeftARestrictedFolderIsRestricted_M10(t *testi
 		env.sync()
 	}})
 
-	body := `{"name": "` + env.find(member, name).name + `"}`
+	env.checkOnlyHRReads(env.find(member, name).name, added)
+}
+
+// checkOnlyHRReads requires a restriction that the model only allows. Ada is in group:hr, and Bob is not.
+func (env *testEnv) checkOnlyHRReads(document string, content *text) {
+	body := `{"name": "` + document + `"}`
 	for user, want := range map[string]bool{"ada": true, "bob": false} {
 		res := env.send(env.reader(user), rpc+"DocumentService/GetDocumentText", body)
-		if res.contains(added.marker) != want {
-			t.Errorf("%s gets: %s", user, res.body)
+		if res.contains(content.marker) != want {
+			env.Errorf("%s gets: %s", user, res.body)
 		}
 	}
 }
