@@ -101,7 +101,7 @@ compare: $(if $(NEW),,build) ## Fail for the words, lines, rows, sums and hits t
 
 .PHONY: record
 record: ## Record the results of the binary OLD, which is the release RELEASE, for make test to compare with
-	@[ -x "$(OLD)" ] && [ -n "$(RELEASE)" ] || { echo "usage: make record OLD=BINARY RELEASE=0.7.0" >&2; exit 2; }
+	@[ -x "$(OLD)" ] && [ -n "$(RELEASE)" ] || { echo "usage: make record OLD=BINARY RELEASE=0.8.0" >&2; exit 2; }
 	@. deploy/goenv.sh && GRANARY_TEST_BINARY="$$(realpath "$(OLD)")" \
 		$(GO) test ./deploy/acceptance -count 1 -vet=off -run TestScenarios/^recorded- -record "$(RELEASE)" $(TESTFLAGS)
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Upgrades a cluster of the last release to this tree under load, one node at a time, and then
-# rolls back. The release is the last tag, else bc0ef38d; FROM names another commit. Its
+# rolls back. The release is the last tag, else 4a5a6428; FROM names another commit. Its
 # binary is built once from the git history.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-from=${FROM:-$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo bc0ef38d)}
+from=${FROM:-$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo 4a5a6428)}
 if ! commit=$(git rev-parse --verify --quiet "$from^{commit}"); then
 	echo "upgrade: the history has no $from; get all of it with: git fetch --unshallow" >&2
 	exit 1

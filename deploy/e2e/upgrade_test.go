@@ -20,7 +20,7 @@ import (
 
 var (
 	upgradeFrom   = flag.String("upgrade.from", "", "the program of the release before, which make test-upgrade builds")
-	upgradeFormat = flag.Int("upgrade.format", kb.FormatSeventh, "the newest format that it knows")
+	upgradeFormat = flag.Int("upgrade.format", kb.FormatEighth, "the newest format that it knows")
 )
 
 // H3: a rolling upgrade to the next release and a rollback, under load through all nodes. No request fails,

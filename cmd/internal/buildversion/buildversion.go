@@ -12,7 +12,7 @@ import (
 )
 
 // release is the newest release in CHANGELOG.md. A test compares the two.
-const release = "v0.7.0"
+const release = "v0.8.0"
 
 // Current returns the version of this program.
 func Current() string {
@@ -23,7 +23,7 @@ func Current() string {
 	return Of(info)
 }
 
-// Of returns the version of a build: Go's if it comes from a tag, or else one like v0.7.0+20270103115401.g4a83cba63e5c.
+// Of returns the version of a build: Go's if it comes from a tag, or else one like v0.8.0+20270104115401.g4a83cba63e5c.
 func Of(info *debug.BuildInfo) string {
 	version := ModuleVersion(info)
 	if version == "" || version == "(devel)" || version == "v0.0.0" {

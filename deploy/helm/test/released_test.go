@@ -41,6 +41,11 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 		changed: regexp.MustCompile(changedInAnyRelease),
 		lacks:   []string{withSlack},
 	}.compare)
+
+	t.Run("0.8.0", releasedChart{
+		commit:  "4a5a6428",
+		changed: regexp.MustCompile(changedInAnyRelease),
+	}.compare)
 }
 
 func (r releasedChart) compare(t *testing.T) {

@@ -68,7 +68,7 @@ func jsonPaths(at string, typ reflect.Type) (paths []string) {
 // H3: what a release wrote can still be read, and nothing is added to a released format.
 func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
 	var released string
-	for format := 1; format <= kb.FormatSeventh; format++ {
+	for format := 1; format <= kb.FormatEighth; format++ {
 		list, err := os.ReadFile(fmt.Sprintf("../kb/formats/%d.txt", format))
 		if err != nil {
 			t.Fatal(err)
@@ -78,7 +78,7 @@ func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
 			t.Errorf("the events differ from released format %d: raise kb.FormatNewest", format)
 		}
 	}
-	const sum = "73194482ceb2864baf95c88cc80ac2eb1ee512689cffcbe193b1085444f55b5a"
+	const sum = "6b0ef8f2788cebb6e7ff80b8caf61b48ebbbeb1a2a248aae5c7f7f0fad0e0925"
 	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(released))); got != sum {
 		t.Errorf("the list of a released format was edited: its SHA-256 is %s", got)
 	}

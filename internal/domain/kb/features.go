@@ -84,6 +84,8 @@ const (
 	FeatureReview
 	FeatureAttachments
 
+	FeatureRescoringRows
+
 	FeatureLiveRestore
 
 	featureCount
@@ -186,6 +188,9 @@ var features = [featureCount]struct {
 
 	// An earlier release would not erase them with their conversation.
 	FeatureAttachments: {FormatEighth, "attachments in saved or stored conversations"},
+
+	// The vectors of the rescoring model are stored in rows, like other vectors.
+	FeatureRescoringRows: {FormatNinth, ""},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -30,8 +30,9 @@ const (
 	FormatFifth   = 5 // of release 6c5257ad
 	FormatSixth   = 6 // of release 604a1138
 	FormatSeventh = 7 // of release bc0ef38d
-	FormatEighth  = 8 // unreleased
-	FormatNewest  = 8 // the one that this code writes
+	FormatEighth  = 8 // of release 4a5a6428
+	FormatNinth   = 9 // unreleased
+	FormatNewest  = 9 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.
@@ -50,6 +51,8 @@ var (
 	formatSixth string
 	//go:embed formats/7.txt
 	formatSeventh string
+	//go:embed formats/8.txt
+	formatEighth string
 
 	releasedFormats = map[int]fieldSet{
 		FormatFirst:   fieldsOf(formatFirst),
@@ -59,6 +62,7 @@ var (
 		FormatFifth:   fieldsOf(formatFifth),
 		FormatSixth:   fieldsOf(formatSixth),
 		FormatSeventh: fieldsOf(formatSeventh),
+		FormatEighth:  fieldsOf(formatEighth),
 	}
 )
 
