@@ -207,7 +207,7 @@ func resultOf(t *testing.T, kind string, err error) string {
 		return "ok"
 	case apierror.Is(err, apierror.ReasonDocumentNotFound):
 		return "missing"
-	case apierror.Is(err, apierror.ReasonDocumentState):
+	case apierror.Is(err, apierror.ReasonErasurePending):
 		return "leaving"
 	case apierror.Is(err, apierror.ReasonUnavailable) && e.Code == apierror.CodeUnavailable:
 		return "none"

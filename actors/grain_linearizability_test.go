@@ -234,7 +234,7 @@ func (c *client) randomStep(r *rand.Rand, text string, order *atomic.Int64) step
 		s.result = "ok"
 	case apierror.Is(err, apierror.ReasonDocumentNotFound):
 		s.result = "missing"
-	case apierror.Is(err, apierror.ReasonDocumentState):
+	case apierror.Is(err, apierror.ReasonErasurePending):
 		s.result = "leaving"
 	case apierror.Is(err, apierror.ReasonUnavailable) && e.Code == apierror.CodeUnavailable:
 		s.result = "none" // the error says that nothing was applied

@@ -45,17 +45,20 @@ type eraser struct {
 	searchLog *searchLog
 	notifier  *notifier
 	replicas  *replicator
+	waiters   *waiters
 
 	queue         []deletion // if the activation ends first, the wake-up row brings them back
 	counted       []deletion // by an earlier activation, which did not finish their removal
 	erasing       bool       // a batch of documents is in progress
+	awaited       int        // writes that wait for an erasure
 	droppedChunks int64      // that were in the index when the knowledge base was deleted
 }
 
 // deletion is a document that waits to be erased.
 type deletion struct {
-	id     string
-	cached int64 // chunks that it had in this activation's index
+	id      string
+	created int64 // tells it from a later document with the same id
+	cached  int64 // chunks that it had in this activation's index
 }
 
 func (e *eraser) isErasing() bool { return e.erasing }
@@ -66,7 +69,7 @@ func (e *eraser) eraseDeleted(id string, before *kb.Document) {
 	if e.index.Loaded() && retrieval.IsSearchable(before) {
 		cached = int64(before.Live.Chunks)
 	}
-	e.queue = append(e.queue, deletion{id: id, cached: cached})
+	e.queue = append(e.queue, deletion{id: id, created: before.CreatedSeq, cached: cached})
 	e.startBatch()
 }
 
@@ -74,9 +77,9 @@ func (e *eraser) eraseDeleted(id string, before *kb.Document) {
 func (e *eraser) requeue(docs []*kb.Document) {
 	for _, d := range docs {
 		if d.Deletion().Counts != nil {
-			e.counted = append(e.counted, deletion{id: d.ID})
+			e.counted = append(e.counted, deletion{id: d.ID, created: d.CreatedSeq})
 		} else {
-			e.queue = append(e.queue, deletion{id: d.ID})
+			e.queue = append(e.queue, deletion{id: d.ID, created: d.CreatedSeq})
 		}
 	}
 }
@@ -131,7 +134,8 @@ func (e *eraser) stillDeleting(batch []deletion) []*kb.Document {
 	var out []*kb.Document
 	seen := make(map[string]bool, len(batch))
 	for _, b := range batch {
-		if d := e.kb.Document(b.id); d != nil && d.State == kb.StateDeleting && !seen[b.id] {
+		d := e.kb.Document(b.id)
+		if d != nil && d.CreatedSeq == b.created && d.State == kb.StateDeleting && !seen[b.id] {
 			seen[b.id] = true
 			out = append(out, d)
 		}

@@ -118,8 +118,8 @@ func (g *kbGrain) receiveForWork(ctx actor.Context, w *kbWork) {
 		w.runner.pauseWithoutPermit(ctx, m)
 	case *watchTimeoutMsg:
 		w.watchers.end(m.watcher)
-	case *revisionWaiter:
-		w.revisions.expire(m, g.Committed())
+	case *waiter:
+		w.waiters.expire(m)
 	case *sourcesync.Result:
 		w.sites.finish(m)
 	}

@@ -110,7 +110,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w.runner.countQueue()
 	g.Flush()
 	w.watchers.notify()
-	w.revisions.resumeUpTo(g.Committed())
+	w.waiters.resumeReady()
 	w.notifier.flush()
 	g.startDue(ctx)
 	// The interval between snapshots grows with their cost, until they are stored page by page.

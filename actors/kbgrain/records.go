@@ -31,6 +31,9 @@ func decideUpsert(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 			q.Types = q.Types.WithScales(reading.Scales, old)
 			added, err = records.Upsert(q)
 		}
+		if kb.AwaitedErasure(err) != "" {
+			return decision{}, err // the record is not at fault, so the whole call waits or is repeated
+		}
 		acceptsAny = acceptsAny || err == nil
 
 		out.Results[i] = recordResult(old == nil, !added.Exists || added.Updated, err)

@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -19,9 +18,6 @@ import (
 const (
 	// staleAfter is how long a search that allows stale results waits for the store to confirm ownership.
 	staleAfter = 300 * time.Millisecond
-	// revisionMargin is how long before its deadline a search stops waiting for min_revision, so that the
-	// caller receives the reason.
-	revisionMargin = 100 * time.Millisecond
 	// replicaPoll is how often a search that waits for the index is offered to the replicas.
 	replicaPoll = 100 * time.Millisecond
 )
@@ -212,6 +208,12 @@ func (s *searchCall) parse() bool {
 	return err == nil
 }
 
+func revisionNotReachedError(revision, committed int64) error {
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
+		"revision %d has not been reached; the knowledge base is at revision %d", revision, committed).
+		With("revision", strconv.FormatInt(committed, 10))
+}
+
 // awaitMinRevision lets a caller read its own writes: it waits until the requested revision is committed.
 func (s *searchCall) awaitMinRevision() bool {
 	revision := s.msg.GetSearch().GetMinRevision()
@@ -221,7 +223,13 @@ func (s *searchCall) awaitMinRevision() bool {
 
 	s.next = stepCheckExists
 	s.stale = false // the commit that ends the wait proves ownership
-	s.g.ensureWork().revisions.add(&revisionWaiter{revision: revision, call: s.call, resume: s.resume}, s.g.Tell)
+	g := s.g
+	g.ensureWork().waiters.add(g.Tell, &waiter{
+		call:    s.call,
+		isReady: func() bool { return revision <= g.Committed() },
+		resume:  s.resume,
+		giveUp:  func() { s.call.Reply(wire.ErrorReply(revisionNotReachedError(revision, g.Committed())), nil) },
+	})
 	return false
 }
 
@@ -406,72 +414,5 @@ func (f *staleFallback) continueStale() {
 	default:
 		s.stale = true
 		s.advance()
-	}
-}
-
-// revisionWaiters holds the searches that wait for their min_revision.
-type revisionWaiters struct{ waiting []*revisionWaiter }
-
-// revisionWaiter is one such search. It is also the message that its time is up.
-type revisionWaiter struct {
-	revision int64
-	call     grain.Call
-	resume   func(error)
-	stop     func() bool // stops the timers
-}
-
-func (r *revisionWaiters) idle() bool { return len(r.waiting) == 0 }
-
-// add keeps a search until its revision is committed or its time is up. tell sends a message to the grain.
-func (r *revisionWaiters) add(w *revisionWaiter, tell func(any)) {
-	timeIsUp := func() { tell(w) }
-	stopOnCancel := context.AfterFunc(w.call.Context(), timeIsUp)
-	w.stop = stopOnCancel
-
-	if deadline, ok := w.call.Context().Deadline(); ok {
-		timer := time.AfterFunc(max(0, time.Until(deadline)-revisionMargin), timeIsUp)
-		w.stop = func() bool {
-			timer.Stop()
-			return stopOnCancel()
-		}
-	}
-
-	r.waiting = append(r.waiting, w)
-}
-
-// resumeUpTo resumes the searches whose revision is committed.
-func (r *revisionWaiters) resumeUpTo(committed int64) {
-	var rest []*revisionWaiter
-	for _, w := range r.waiting {
-		if w.revision > committed {
-			rest = append(rest, w)
-			continue
-		}
-		w.stop()
-		w.resume(nil)
-	}
-	r.waiting = rest
-}
-
-// expire fails a search whose revision was not committed in time.
-func (r *revisionWaiters) expire(w *revisionWaiter, committed int64) {
-	i := slices.Index(r.waiting, w)
-	if i < 0 {
-		return
-	}
-	r.waiting = slices.Delete(r.waiting, i, i+1)
-	w.stop()
-
-	err := apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
-		"revision %d has not been reached; the knowledge base is at revision %d", w.revision, committed)
-	w.call.Reply(wire.ErrorReply(err.With("revision", strconv.FormatInt(committed, 10))), nil)
-}
-
-func (r *revisionWaiters) failAll(err error) {
-	waiting := r.waiting
-	r.waiting = nil
-	for _, w := range waiting {
-		w.stop()
-		w.resume(err)
 	}
 }

@@ -30,7 +30,7 @@ type kbWork struct {
 	redactor  redactor
 	exports   exports
 	watchers  watchers
-	revisions revisionWaiters
+	waiters   waiters
 	searchLog searchLog
 	sites     siteSyncs
 	drafts    draftSessions
@@ -124,6 +124,7 @@ func newWork(g *kbGrain) *kbWork {
 		searchLog: &w.searchLog,
 		notifier:  &w.notifier,
 		replicas:  &w.replicator,
+		waiters:   &w.waiters,
 	}
 	w.exports = exports{part: p, collector: &w.collector}
 	w.watchers = watchers{part: p, host: g, progress: &w.progress}
@@ -146,14 +147,14 @@ func (w *kbWork) idle() bool {
 		!w.collector.isSweeping() &&
 		w.exports.idle() &&
 		w.watchers.idle() &&
-		w.revisions.idle() &&
+		w.waiters.idle() &&
 		w.sites.idle()
 }
 
 // failWaiting fails the calls that wait for something and have decided nothing yet.
 func (w *kbWork) failWaiting(err error) {
 	w.index.CancelPrepare(err)
-	w.revisions.failAll(err)
+	w.waiters.failAll(err)
 	w.lookups.failAll(err)
 	grain.NotifyAll(&w.switcher.waiting, err)
 	grain.NotifyAll(&w.settings.waiting, err)

@@ -114,6 +114,8 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 				c.Reply(nil, err)
 			}
 		})
+	case kb.AwaitedErasure(err) != "":
+		g.work.eraser.await(c, err, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) }))
 	case err == nil && (len(d.events) > 0 || d.record) && !isValidateOnly(m):
 		if !g.work.switcher.mustWait(d.events, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) })) {
 			g.commitDecision(c, m, d)

@@ -13,6 +13,7 @@ const (
 	ReasonBackupInvalid         = "BACKUP_INVALID"
 	ReasonDocumentDuplicate     = "DOCUMENT_DUPLICATE"
 	ReasonDocumentState         = "DOCUMENT_STATE"
+	ReasonErasurePending        = "ERASURE_PENDING"
 	ReasonGenerationState       = "GENERATION_STATE"
 	ReasonDocumentLimit         = "DOCUMENT_LIMIT"
 	ReasonReplicaLimit          = "REPLICA_LIMIT"

@@ -147,7 +147,7 @@ func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 	}
 	if d != nil && (d.State == StateDeleting || k.Documents.Expired(d, r.Now)) {
 		// The document can no longer be reported as existing either.
-		return nil, "", stateError(d, "is being deleted")
+		return nil, "", erasurePendingError(d)
 	}
 	return d, id, nil
 }
@@ -175,7 +175,9 @@ func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 	if k.Access.Hides(k.Document(r.ID)) || k.Access.Hides(k.Documents.fromOrigin(r.Origin)) {
 		return Addition{}, identityTakenError()
 	}
-	if d := k.Document(r.ID); d != nil {
+	if d := k.Document(r.ID); d != nil && d.State == StateDeleting {
+		return Addition{}, erasurePendingError(d)
+	} else if d != nil {
 		return Addition{}, duplicateError(d, "a document with this id already exists")
 	}
 	var events []Event

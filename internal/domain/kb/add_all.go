@@ -50,7 +50,7 @@ type AddOutcome struct {
 }
 
 // AddEach is like [KB.AddAll], but an addition that is rejected does not affect the others. The error is a
-// *[AllotmentShortfall] for all accepted ones together.
+// *[AllotmentShortfall] for all accepted ones together, or has an [AwaitedErasure].
 func (k *KB) AddEach(list []AddRequest) ([]AddOutcome, error) {
 	t := k.beginDryRun()
 	defer t.rollBack()
@@ -59,6 +59,9 @@ func (k *KB) AddEach(list []AddRequest) ([]AddOutcome, error) {
 	for i, r := range list {
 		r.Granted = nil // checked below for the whole list
 		added, err := k.Add(r)
+		if AwaitedErasure(err) != "" {
+			return nil, err
+		}
 		if err == nil {
 			err = limit.accept(added.Events)
 		}

@@ -14,7 +14,7 @@ const (
 	givesExisting = "existing"
 	givesVersion  = "next version"
 	givesTaken    = apierror.ReasonDocumentDuplicate
-	givesState    = apierror.ReasonDocumentState
+	givesWait     = apierror.ReasonErasurePending
 	givesNew      = "new document"
 )
 
@@ -129,7 +129,7 @@ func TestDeletingDocumentBlocksItsIDButNotItsContent_C2(t *testing.T) {
 		env.bring("gone", kb.StateDeleting)
 		for _, content := range []string{"x", "y"} {
 			r := kb.AddRequest{ID: "gone", Source: inline(env, content), OnDuplicate: kb.OnDuplicate(dup)}
-			if got := outcome(t, env, r); got != givesState {
+			if got := outcome(t, env, r); got != givesWait {
 				t.Errorf("on_duplicate %d, bytes %s under its id: %s", dup, content, got)
 			}
 		}

@@ -3,8 +3,11 @@ package kb
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Erasure describes a deletion in progress: who requested it and what it covers.
@@ -104,6 +107,23 @@ func (d *Document) Deletion() Erasure {
 		return *d.Erasure
 	}
 	return Erasure{At: d.Updated, Seq: d.UpdatedSeq, Garbage: GarbageBetween(d, nil)}
+}
+
+// erasurePendingError refuses an addition until the deleted document with its id is erased. The erasure finds some of
+// its data by that id, so it would take the new document's too.
+func erasurePendingError(d *Document) error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonErasurePending,
+		"nothing was added, because the deleted document %q is still being erased; try again", d.ID).
+		With("document", d.ID).After(time.Second)
+}
+
+// AwaitedErasure returns the id of the document whose erasure a refused addition has to wait for. It returns "" for
+// any other error, and for nil.
+func AwaitedErasure(err error) string {
+	if e, ok := errors.AsType[*apierror.Error](err); ok && e.Reason == apierror.ReasonErasurePending {
+		return e.Metadata["document"]
+	}
+	return ""
 }
 
 // ReceiptID returns the deterministic id of an erasure's receipt. uid is the knowledge base's

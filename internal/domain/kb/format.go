@@ -199,7 +199,7 @@ func (k *KB) addFirst(r AddRequest) (Addition, error) {
 	r.Origin = ""
 	named := k.Document(r.ID)
 	if named != nil && (named.State == StateDeleting || k.Documents.Expired(named, r.Now)) {
-		return Addition{}, stateError(named, "is being deleted")
+		return Addition{}, erasurePendingError(named)
 	}
 	d := named
 	if d == nil {

@@ -196,7 +196,7 @@ func TestWhatIsDeletedIsWaitedForUnderItsIDOnly_K1(t *testing.T) {
 	env := active(t)
 	env.add(from("file:///a/x", "x", "", bytesOf("1")))
 	env.do(env.k.DeleteDocument("x"))
-	if got := outcome(t, env, from("file:///a/x", "x", "", bytesOf("1"))); got != givesState {
+	if got := outcome(t, env, from("file:///a/x", "x", "", bytesOf("1"))); got != givesWait {
 		t.Errorf("from the same origin: %s", got)
 	}
 	if got := outcome(t, env, from("file:///b/x", "x", "", bytesOf("1"))); got != givesNew {
