@@ -129,6 +129,7 @@ func New(d Config) *Grains {
 		Cache:       d.Cache,
 		Memory:      d.Indexes,
 		Queues:      g.queues,
+		Runs:        g.pipeline.Runs,
 		LargeIndex:  d.LargeIndex,
 		CompactFrom: d.CompactFrom,
 		Busy:        func() bool { return !d.Slots.Idle() || g.searcher.Busy() },

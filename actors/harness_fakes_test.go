@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/actors/ingest"
@@ -258,6 +259,7 @@ const (
 	dims  = 8
 
 	unembeddable = "unembeddable" // fakeEmbedder returns no vector for a text with this word
+	manyWindows  = "manywindows"  // and 64 of them for this one
 )
 
 // fakeEmbedder derives a text's vector from its hash.
@@ -276,7 +278,11 @@ func (e fakeEmbedder) Passages(ctx context.Context, in []embed.Input) (out []pip
 				out = append(out, pipeline.Embedding{})
 				continue
 			}
-			out = append(out, pipeline.Embedding{Vectors: [][]float32{vectorOf(e.next + i.Text)}})
+			windows := [][]float32{vectorOf(e.next + i.Text)}
+			if strings.Contains(i.Text, manyWindows) {
+				windows = slices.Repeat(windows, 64)
+			}
+			out = append(out, pipeline.Embedding{Vectors: windows})
 		}
 		return nil
 	})

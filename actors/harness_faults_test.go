@@ -21,6 +21,7 @@ type op struct {
 	fence storeapi.Fence // set for Append
 	text  string         // set for Parse, and to the document for PutPoints
 	texts int            // number of inputs to Passages
+	bytes int            // that SaveIndex or ChangeIndexShards stores
 }
 
 // hook intercepts an operation. It may run it by calling do, return an error, or both.
@@ -377,13 +378,13 @@ func (s *faultyStore) LoadSnapshot(ctx context.Context, id storeapi.Identity) (s
 }
 
 func (s *faultyStore) SaveIndex(ctx context.Context, fence storeapi.Fence, data []byte) error {
-	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
+	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity, bytes: len(data)}, func() error {
 		return s.Store.SaveIndex(ctx, fence, data)
 	})
 }
 
 func (s *faultyStore) SaveIndexFrom(ctx context.Context, fence storeapi.Fence, r io.Reader, size int64) error {
-	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
+	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity, bytes: int(size)}, func() error {
 		return s.Store.SaveIndexFrom(ctx, fence, r, size)
 	})
 }
@@ -394,6 +395,14 @@ func (s *faultyStore) OpenIndex(ctx context.Context, id storeapi.Identity) (data
 		return e
 	})
 	return data, err
+}
+
+func (s *faultyStore) ChangeIndexShards(ctx context.Context, fence storeapi.Fence, c storeapi.ShardChange) error {
+	o := op{ctx: ctx, name: "ChangeIndexShards", grain: fence.Identity}
+	for _, value := range c.Put {
+		o.bytes += len(value)
+	}
+	return s.f.run(o, func() error { return s.Store.ChangeIndexShards(ctx, fence, c) })
 }
 
 func (s *faultyStore) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {

@@ -103,7 +103,7 @@ func TestRescoringBackfillResumesAfterARestart_C5(t *testing.T) {
 		c := env.createKB("notes")
 		const documents = 10
 		for i := range documents {
-			c.mustAdd(fmt.Sprint("d", i), "alpha")
+			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint("alpha ", i))
 		}
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))
@@ -154,7 +154,7 @@ func TestRescoringBackfillStopsWhenItsIndexIsReplaced_C5_N1(t *testing.T) {
 		c := env.createKB("notes")
 		const documents = 6
 		for i := range documents {
-			c.mustAdd(fmt.Sprint("d", i), "alpha")
+			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint("alpha ", i))
 		}
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))

@@ -306,7 +306,9 @@ func TestTheNextOwnerAdoptsTheReplica_A11_E5(t *testing.T) {
 				c = b.kb("two")
 				c.wantWord("gamma", "gamma@1")
 				c.wantWord("beta")
-				if n := b.faults.count("LoadIndex") + b.faults.count("Chunks") - loads; n > 0 || b.hasReplica() {
+
+				// The erasure of beta makes one read, to look for a snapshot.
+				if n := b.faults.count("LoadIndex") + b.faults.count("Chunks") - loads; n > 1 || b.hasReplica() {
 					t.Errorf("the new owner made %d reads for its index; has a replica: %v", n, b.hasReplica())
 				}
 				if name == "hand-off" {

@@ -43,6 +43,7 @@ type Write struct {
 	Receipts      []storeapi.Receipt // erasure receipts of the events
 	Tombstones    []storeapi.Event   // replace the data of earlier events
 	Wakeups       []storeapi.Wakeup
+	ClearWakeups  []string // keys of the wake-up rows to delete
 	Effects       []Effect
 	Before        *kb.View      // the documents before the events; nil if the write cannot change them
 	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
@@ -260,6 +261,7 @@ func (w *Write) addTo(b *storeapi.Batch) {
 		b.Stored = w.stored
 	}
 	b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
+	b.ClearWakeups = append(b.ClearWakeups, w.ClearWakeups...) // a row that the batch also sets stays
 
 	for _, e := range w.Effects {
 		updateDeadLetters(b, e, w.Events[0].Time) // the events of a write share one time

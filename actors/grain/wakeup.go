@@ -15,7 +15,7 @@ func (c *Core) setWakeup(b *storeapi.Batch, pending bool) {
 	}
 	switch {
 	case !set:
-		b.ClearWakeups = []string{WakeWork}
+		b.ClearWakeups = append(b.ClearWakeups, WakeWork)
 	case pending:
 		b.SetWakeups = append(b.SetWakeups, storeapi.Wakeup{Key: WakeWork, Due: c.cfg.Now().Add(WakeAfter)})
 	default:

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
@@ -231,9 +232,12 @@ func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 
+	// The waker names only one row of a grain, so that of the index may stand for that of pending work too.
+	index := slices.Contains(keys, kbindex.WakeCheckpoint)
 	g.Tell(&wakeMsg{
 		erasing: slices.Contains(keys, storeapi.WakeErasing),
-		work:    slices.Contains(keys, grain.WakeWork),
+		work:    slices.Contains(keys, grain.WakeWork) || index,
+		index:   index,
 	})
 	c.Reply(doneAt(g.Committed()), nil)
 }

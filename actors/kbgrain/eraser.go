@@ -219,10 +219,7 @@ func (e *eraser) countDocuments(
 
 func (e *eraser) removeBatch(batch []deletion) {
 	retry := func() { e.removeBatch(batch) }
-	if e.index.InterruptSave() {
-		e.tasks.after(snapshotPoll, retry)
-		return
-	}
+
 	// A receipt states that nothing is left, which includes previous versions and leftovers of earlier activations.
 	if !e.collector.isClean() {
 		e.collector.whenClean(retry)
@@ -231,9 +228,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Generations.UsesVectorStore(), e.activatedAt
 	var garbage kb.Garbage
 	var ids []string
-	var shardsRemoved bool
-	docs, waiting := e.stillDeleting(batch), len(e.queue)
-	for _, d := range docs {
+	for _, d := range e.stillDeleting(batch) {
 		ids = append(ids, d.ID)
 		del := d.Deletion()
 		garbage.Attempts = append(garbage.Attempts, del.Garbage.Attempts...)
@@ -247,19 +242,57 @@ func (e *eraser) removeBatch(batch []deletion) {
 		if err == nil && external && len(ids) > 0 {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
 		}
-		if err == nil && len(docs) > 0 { // also without chunks: a cancelled version was searchable by keyword
-			shardsRemoved, err = e.index.EraseStored(ctx, fence, docs, waiting)
-		}
-		if err != nil {
-			return err
-		}
-		return e.cfg.Store.PurgeDeleted(ctx, fence.Identity)
+		return err
 	}, func(err error) {
 		if err != nil {
 			e.tasks.retryCleanup("documents not erased yet; will retry", err, retry)
 			return
 		}
-		e.index.MarkErased(shardsRemoved)
+		e.unindexBatch(batch)
+	})
+}
+
+// unindexBatch removes a batch from the stored index. That includes documents without chunks, because a cancelled
+// version was searchable by keyword.
+func (e *eraser) unindexBatch(batch []deletion) {
+	retry := func() { e.unindexBatch(batch) }
+	if !slices.ContainsFunc(e.stillDeleting(batch), e.index.MayStore) {
+		e.purgeBatch(batch)
+		return
+	}
+
+	// A save that began before a deletion may be about to store its document.
+	if e.awaited == 0 && e.index.IsPacingErasures() || e.index.InterruptSave() {
+		e.tasks.after(snapshotPoll, retry)
+		return
+	}
+
+	// A rewrite costs about as much for one document as for many, so it takes all that wait.
+	var all []kbindex.Deleted
+	for _, d := range slices.Concat(batch, e.counted, e.queue) {
+		all = append(all, kbindex.Deleted{ID: d.id, CreatedSeq: d.created})
+	}
+
+	e.tasks.begin()
+	e.index.Erase(all, func(err error) {
+		e.tasks.finish(func() {
+			if err != nil {
+				e.tasks.retryCleanup("documents not erased from the index yet; will retry", err, retry)
+				return
+			}
+			e.purgeBatch(batch)
+		})
+	})
+}
+
+// purgeBatch removes the bytes that the store still has of a batch's sources, and of replaced indexes.
+func (e *eraser) purgeBatch(batch []deletion) {
+	id := e.ID()
+	e.tasks.run(func(ctx context.Context) error { return e.cfg.Store.PurgeDeleted(ctx, id) }, func(err error) {
+		if err != nil {
+			e.tasks.retryCleanup("documents not erased yet; will retry", err, func() { e.purgeBatch(batch) })
+			return
+		}
 		e.redactBatch(batch)
 	})
 }
@@ -300,6 +333,7 @@ func (e *eraser) finishBatch(batch []deletion) {
 	var receipts []storeapi.Receipt
 	for _, d := range e.stillDeleting(batch) {
 		e.redactor.forget(d)
+		e.index.Forget(d)
 		ev := &kb.DocumentDeleted{ID: d.ID}
 		del := d.Deletion()
 		if p, err := e.signReceipt(wire.DocumentName(e.ID().ID, d.ID), d.ID, &del); err != nil {

@@ -196,9 +196,14 @@ func (r *rebuilder) collectUnusedVectors() {
 		return // new documents still use these vectors
 	}
 	r.collecting = model
+	stored := r.cfg.Models.StoredWith(model)
 	r.tasks.run(func(ctx context.Context) error {
-		_, err := r.cfg.Chunks.DeleteVectors(ctx, fence, scope, model)
-		return err
+		for _, name := range stored {
+			if _, err := r.cfg.Chunks.DeleteVectors(ctx, fence, scope, name); err != nil {
+				return err
+			}
+		}
+		return nil
 	}, func(err error) {
 		r.collecting = ""
 		if err != nil {

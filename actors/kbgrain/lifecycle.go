@@ -156,6 +156,7 @@ func (g *kbGrain) applyEffect(ctx actor.Context, e grain.Effect) {
 type wakeMsg struct {
 	erasing bool // the wake-up row of an erasure is due
 	work    bool // the wake-up row of pending work is due
+	index   bool // the wake-up row of an outdated stored index is due
 }
 
 // wake starts the work that was waiting for a time or for a dependency. It creates a kbWork only if there is some.
@@ -183,6 +184,9 @@ func (g *kbGrain) wake(ctx actor.Context, m *wakeMsg) {
 	}
 	if m.work && g.backlog.needsRecovery(&g.base) {
 		g.ensureWork().notifier.recoverMarkers()
+	}
+	if m.index && g.CanDecide() {
+		g.ensureWork().index.Repair()
 	}
 	if g.backlog.isDue(&g.base) {
 		g.ensureWork().notifier.flush()

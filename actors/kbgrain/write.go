@@ -202,6 +202,7 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 		g.SetStoredBytes(wr, now.bytes)
 	}
 	w.notifier.track(wr)
+	w.index.TrackWrite(wr)
 	w.collector.expect(wr)
 	w.quota.holdFreed(wr)
 	return wr, nil

@@ -1,7 +1,9 @@
 package kbindex
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,11 +11,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/models"
-	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
-	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
 )
 
@@ -21,6 +20,7 @@ const (
 	backfillDelay     = 2 * time.Second        // between a change and the pass that follows it
 	backfillPoll      = 200 * time.Millisecond // between checks whether the CPUs are free
 	backfillKeepAlive = 30 * time.Second       // between messages that keep the grain active during a long document
+	backfillBatch     = 32                     // chunks whose vectors share a commit; a crash loses at most these
 )
 
 // nodeBackfills is what the rescoring backfills of a node share.
@@ -37,14 +37,15 @@ type backfillState struct {
 	skipped sync.Map // attempts with no text that the rescoring model supports
 }
 
-// backfill is one pass that embeds documents with the rescoring model, using idle CPU time only. Its methods
-// run off the mailbox, except attach and finish.
+// backfill is one pass that embeds documents with the rescoring model, using idle CPU time only. It stores each vector
+// in a row before the index gets it. Its methods run off the mailbox, except attach, finishHandOver and finish.
 type backfill struct {
-	m        *Manager
-	ix       *index
-	model    *models.Model
-	scope    storeapi.Scope
-	attached int // documents that received their vectors
+	m         *Manager
+	ix        *index
+	rows      *loader   // reads and writes the store
+	handsOver bool      // it first gives rows to the vectors that the index has
+	attached  int       // documents that received their vectors
+	lastAlive time.Time // when it last kept the grain active
 }
 
 // startBackfill schedules a pass. If one is running, another follows it.
@@ -58,7 +59,15 @@ func (m *Manager) startBackfill() {
 		return
 	}
 	ix.backfill.running, ix.backfill.rerun = true, false
-	b, engine := &backfill{m: m, ix: ix, model: m.servingModel(), scope: m.scope()}, ix.engine
+
+	engine := ix.engine
+	b := &backfill{
+		m:         m,
+		ix:        ix,
+		rows:      &loader{cfg: m.cfg, model: m.servingModel(), scope: m.scope(), fence: m.core.Fence()},
+		handsOver: m.needsHandOver(ix),
+		lastAlive: time.Now(),
+	}
 
 	m.backfills.running.Add(1)
 	go func() {
@@ -87,24 +96,38 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	if view.HasLegacyTerms() {
 		return // the renewal starts a new pass
 	}
+
+	if b.handsOver {
+		if err := b.handOver(ctx, view); err != nil {
+			b.fail(ctx, "failed to store the rescoring vectors of an earlier release", "error", err)
+			return
+		}
+	}
+
 	for d := range b.ix.Docs.View().Where(b.ix.isRescorable) {
 		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) ||
 			!b.ix.isCurrent(d) {
 			continue
 		}
-		if err := b.embedDocument(ctx, d); err != nil {
-			if ctx.Err() == nil && !b.ix.IsRetired() {
-				b.ix.backfill.failed.Store(true)
-				b.m.core.Log().Warn("failed to embed a document with the rescoring model",
-					"document", d.ID, "error", err)
-			}
+
+		// The rows of a document that has changed meanwhile may be gone.
+		if err := b.embedDocument(ctx, d); err != nil && b.ix.isCurrent(d) {
+			b.fail(ctx, "failed to embed a document with the rescoring model", "document", d.ID, "error", err)
 			return
 		}
 	}
 }
 
-// embedDocument embeds a document's chunks, and gives up if the document changes. A node does this for one
-// document at a time, which bounds the memory that backfills use.
+// fail records why a pass ends early, unless its index has ended too.
+func (b *backfill) fail(ctx context.Context, message string, args ...any) {
+	if ctx.Err() == nil && !b.ix.IsRetired() {
+		b.ix.backfill.failed.Store(true)
+		b.m.core.Log().Warn(message, args...)
+	}
+}
+
+// embedDocument gives a document its vectors. A node does this for one document at a time, which bounds the memory
+// that backfills use.
 func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 	if err := b.m.backfills.turn.Acquire(ctx, 1); err != nil {
 		return err
@@ -113,44 +136,78 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 	if err := b.awaitIdleCPU(ctx); err != nil {
 		return err
 	}
-	doc, err := (&loader{cfg: b.m.cfg, model: b.model, scope: b.scope}).readDocument(ctx, d)
-	if !b.ix.isCurrent(d) {
-		return nil
-	}
+
+	// Earlier passes, earlier versions and other documents may have left vectors for the same text.
+	chunks, err := b.rows.readChunks(ctx, d)
 	if err != nil {
 		return err
 	}
-	vectors, embedded, lastAlive := make([][]float32, len(doc.Chunks)), false, time.Now()
-	for i, c := range doc.Chunks {
-		if !b.model.Rescorer.SupportsPassage(embed.Input{Text: c.Text, Language: c.Language}) {
-			continue
-		}
-		if err := b.awaitIdleCPU(ctx); err != nil {
+	known, err := b.rows.readRescoringRows(ctx, chunks)
+	if err != nil {
+		return err
+	}
+
+	for some := range slices.Chunk(chunks, backfillBatch) {
+		computed, err := b.embedChunks(ctx, d, some, known)
+		if err := cmp.Or(b.store(ctx, computed, d), err); err != nil {
 			return err
-		}
-		if !b.ix.isCurrent(d) {
-			return nil
-		}
-		if vectors[i], err = b.model.Rescorer.Passage(ctx, c.Text); err != nil {
-			return err
-		}
-		embedded = true
-		if time.Since(lastAlive) >= backfillKeepAlive {
-			lastAlive = time.Now()
-			b.m.sendOptional(func() {})
 		}
 	}
-	if !embedded {
+	if len(known) == 0 {
 		b.ix.backfill.skipped.Store(d.Live.Attempt, nil)
 		return nil
 	}
-	doc.RescoringVectors = storeapi.Quantize(vectors)
+
+	doc, err := b.rows.withVectors(ctx, d, chunks, known)
+	if err != nil {
+		return err
+	}
 	s, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err != nil {
 		return err
 	}
 	b.m.sendOptional(func() { b.attach(d, s) })
 	return nil
+}
+
+// embedChunks computes the vectors that are not known, and adds them to known. It returns them also with an error,
+// which it does if the document changes.
+func (b *backfill) embedChunks(
+	ctx context.Context,
+	d *kb.Document,
+	chunks []storeapi.Chunk,
+	known rescoringRows,
+) (computed []storeapi.Vectors, err error) {
+	rescorer := b.rows.model.Rescorer
+	for _, c := range chunks {
+		if known.has(c) || !supports(rescorer, c) {
+			continue
+		}
+
+		if err := b.awaitIdleCPU(ctx); err != nil {
+			return computed, err
+		}
+		if !b.ix.isCurrent(d) {
+			return nil, grain.ErrChanged
+		}
+
+		vector, err := rescorer.Passage(ctx, c.Text)
+		if err != nil {
+			return computed, err
+		}
+		known[c.Hash] = rescoringRow(c, storeapi.Quantize([][]float32{vector})[0])
+		computed = append(computed, known[c.Hash])
+		b.keepAlive()
+	}
+	return computed, nil
+}
+
+// keepAlive keeps the grain active during long work without a message.
+func (b *backfill) keepAlive() {
+	if time.Since(b.lastAlive) >= backfillKeepAlive {
+		b.lastAlive = time.Now()
+		b.m.sendOptional(func() {})
+	}
 }
 
 // isCurrent reports whether searches still see the content that is being embedded.
@@ -197,6 +254,4 @@ func (ix *index) attach(d *kb.Document, s *search.Segment) bool {
 }
 
 // isRescorable reports whether the rescoring model applies to a document.
-func (ix *index) isRescorable(d *kb.Document) bool {
-	return retrieval.IsSearchable(d) && HasVectors(d, ix.model) && d.Live.Language == embed.English
-}
+func (ix *index) isRescorable(d *kb.Document) bool { return isRescorable(d, ix.model) }

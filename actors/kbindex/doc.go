@@ -15,7 +15,10 @@
 //
 // Each load first reserves its memory (admission.go), which may evict the indexes of others (eviction.go).
 //
-// All methods of a Manager run on the grain's mailbox. Loads, snapshots, renewals and the rescoring backfill run on
+// The stored index stays usable. An erasure rewrites it (erase.go), and a wake-up row lasts from many changes until
+// their checkpoint (checkpoint.go). No vector exists only in the index (rescoring_rows.go).
+//
+// All methods of a Manager run on the grain's mailbox. Loads, saves, erasures, renewals and the rescoring backfill run on
 // goroutines of their own and report back with a [Message] or through [Host.Post]. A result that arrives
 // after its index was dropped is discarded.
 //

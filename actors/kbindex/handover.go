@@ -15,6 +15,7 @@ func (m *Manager) HandOver() *Handover {
 	l := m.cfg.unownedLoader(m.core.ID(), m.host.State())
 	l.wanted = selection{view: m.Documents()}
 	l.engine, l.loaded, l.shards, l.changes = ix.engine, ix.loaded, ix.shards, ix.changes
+	l.hasRescoringRows = ix.hasRescoringRows
 
 	// A save that is still running marks documents in the old index when it ends.
 	ix.engine, ix.shards = nil, shardState{}

@@ -39,6 +39,10 @@ type index struct {
 	renewal  *renewal // nil unless one is in progress
 	backfill backfillState
 	shards   shardState
+
+	// hasRescoringRows means that each rescoring vector of the index is known to have a row. Before format 9, the
+	// index had the only copy. The stored index repeats this mark, so that it hands its vectors over only once.
+	hasRescoringRows bool
 }
 
 // segmentKey identifies the indexed content of a document.

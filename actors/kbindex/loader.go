@@ -24,7 +24,7 @@ type loader struct {
 	revision        uint64
 	generation      string              // see [Manager.committedGeneration]
 	externalVectors bool                // the index holds interim vectors only
-	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
+	rescored        *search.View        // has rescoring vectors that may have no rows yet; may be nil
 	useSnapshot     bool                // start from the stored snapshot
 	preload         *Preload            // nil: the index was not preloaded
 	earlier         *loader             // of the preload, while this load continues it
@@ -35,6 +35,8 @@ type loader struct {
 	engine *search.Index
 	loaded contents
 	shards shardState
+
+	hasRescoringRows bool // see [index.hasRescoringRows]
 
 	present []int64 // CreatedSeq of the documents that came from shards, ascending; nil: it read none
 

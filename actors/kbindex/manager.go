@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
@@ -27,6 +28,7 @@ type Config struct {
 	Cache  *cache.Cache   // for search results and the texts of hits; nil: nothing is cached
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
 	Queues *sched.Queues
+	Runs   *ingest.Runs // the writers that an erasure waits for
 
 	LargeIndex  int         // chunks from which an index is stored in shards, and stays loaded; 0: 16,384
 	CompactFrom int64       // bytes from which a snapshot is stored compact, see compact.go; 0: never
@@ -80,6 +82,8 @@ type Manager struct {
 	standby   *generationIndex // nil: a rollback reads the chunk rows
 	overlays  []*overlayIndex  // oldest first
 	snapshots snapshotState
+	erasures  erasureState
+	backlog   saveBacklog
 
 	rescoringVersion int64
 }

@@ -17,7 +17,7 @@ import (
 const maxOutage = 20 * time.Second
 
 // retryDuringOutage repeats a read of the stored index that ended with err, while the store is unavailable. A rebuild
-// from the chunks would take longer, and lose the rescoring vectors, which are stored nowhere else.
+// from the chunks would take longer.
 func (l *loader) retryDuringOutage(ctx context.Context, err error, read func() error) error {
 	delays := backoff.Exponential{Initial: 100 * time.Millisecond, Max: 2 * time.Second}
 

@@ -191,6 +191,7 @@ func (l *loader) continuePreload(ctx context.Context) bool {
 	l.loaded = p.loader.loaded
 	l.shards = p.loader.shards
 	l.changes = p.loader.changes
+	l.hasRescoringRows = p.loader.hasRescoringRows
 
 	l.engine.Transfer(l.onEvict, l.isReplica)
 	l.earlier, l.preload = p.loader, nil

@@ -13,8 +13,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Rescoring vectors have neither rows nor events, so a replica copies them from the owner's index. Computing them again
-// would take hours, during which the two would rank differently.
+// Rescoring vectors have no events, so a replica copies new ones from the owner's index. Their rows would not say which of
+// them the owner ranks with, and an owner of an earlier release writes none.
 
 // rescoringBatch is how many chunks one request names. Their vectors take about 1.5 MB.
 const rescoringBatch = 1024
@@ -95,10 +95,15 @@ func (r *Replica) copyBatch(ctx context.Context, docs []*kb.Document) error {
 }
 
 func (r *Replica) attachVectors(ctx context.Context, d *kb.Document, vectors []*nodev1.RescoringVectors_Vector) error {
-	doc, err := r.origin.readDocument(ctx, d)
+	rows, err := r.origin.readChunks(ctx, d)
 	if err != nil {
 		return err
 	}
+	doc, err := r.origin.withVectors(ctx, d, rows, nil)
+	if err != nil {
+		return err
+	}
+
 	for _, v := range vectors {
 		doc.RescoringVectors = append(doc.RescoringVectors, v.GetValues())
 	}

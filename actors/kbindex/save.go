@@ -18,12 +18,6 @@ const (
 	singleNodeSaveTimeout = grain.DrainTimeout - grain.HandOffSave
 	// minChangesToSave is how many changed documents justify a snapshot at a hand-off or after a backfill.
 	minChangesToSave = 64
-
-	// A drain has no time to save a large index, and a crash has none at all. So the index is checkpointed
-	// while in use, once a load would have to read checkpointChunks from the rows.
-	checkpointChunks   = 16_384
-	checkpointDelay    = 2 * time.Second
-	checkpointInterval = 5 * time.Minute
 )
 
 // snapshotState tracks the saving of the serving index.
@@ -42,9 +36,11 @@ type saveJob struct {
 	ctx      *fair.Task // background work, until something waits for it
 	cancel   context.CancelFunc
 	changes  int  // how many of ix.changes the snapshot includes
+	backlog  int  // likewise of [saveBacklog.chunks]
 	purge    bool // remove terms of erased documents first
 	draining bool // the drain's time limit applies
 	waiting  []func()
+	err      error // the outcome, for those who wait
 
 	interrupted atomic.Bool // a save of shards ends after the current one
 }
@@ -71,17 +67,6 @@ func (m *Manager) hurrySave() {
 	}
 }
 
-// MarkErased records that an erasure deleted the stored snapshot, and perhaps shards. The next snapshot is purged
-// before it is saved.
-func (m *Manager) MarkErased(shardsRemoved bool) {
-	m.snapshots.needsPurge = true
-	if ix := m.serving; ix != nil && shardsRemoved {
-		ix.changes += m.cfg.largeIndex()
-	} else if ix != nil {
-		ix.changes++
-	}
-}
-
 // Save stores the serving index if it is dirty and not being saved already. It then calls done on the
 // mailbox, whether or not the save succeeded.
 func (m *Manager) Save(done func()) { m.saveWithin(saveTimeout, done) }
@@ -95,30 +80,47 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 
 	// Even an unchanged index checks its shards, because re-encryption may have removed them since its load.
 	if isSharded := ix.shards.inUse && m.usesShards(ix); ix.changes == 0 && !isSharded {
+		m.settleBacklog(m.committedBacklog())
 		done()
 		return
 	}
 
+	s := m.startSave(timeout, 0)
+	s.waiting = append(s.waiting, done)
+}
+
+// startSave starts to save the serving index, which must be ready. The save counts as a request until it has used
+// allowance of CPU time.
+func (m *Manager) startSave(timeout, allowance time.Duration) *saveJob {
 	s := &saveJob{
-		ix:       ix,
+		ix:       m.serving,
+		backlog:  m.committedBacklog(),
 		purge:    m.snapshots.needsPurge || m.host.Erasing(),
 		draining: m.core.Draining(),
-		waiting:  []func(){done},
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, timeout)
-	s.ctx, s.cancel = m.cfg.Gate.Begin(ctx, m.core.ID().Tenant, 0), cancel
+	s.ctx, s.cancel = m.cfg.Gate.Begin(ctx, m.core.ID().Tenant, allowance), cancel
 	m.snapshots.saving, m.snapshots.needsPurge = s, false
-	if m.usesShards(ix) {
+
+	if m.usesShards(s.ix) {
 		m.writeShards(s)
-		return
+	} else {
+		m.mergeAndWrite(s)
 	}
-	engine := ix.engine
+	return s
+}
+
+// mergeAndWrite writes a snapshot, after the merges that it needs.
+func (m *Manager) mergeAndWrite(s *saveJob) {
+	ix, engine := s.ix, s.ix.engine
+
 	// Compaction is skipped during ingestion and during a drain.
 	compact := !m.core.Draining() && !m.host.Ingesting() && engine.NeedsCompaction()
 	if !s.purge && !compact {
 		m.write(s)
 		return
 	}
+
 	go func() {
 		var err error
 		if compact {
@@ -144,6 +146,7 @@ func (m *Manager) write(s *saveJob) {
 	fence := m.core.Fence()
 	view := s.ix.engine.View()
 	header := headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
+	header.HasRescoringRows = s.ix.hasRescoringRows
 	s.changes = s.ix.changes
 	go func() {
 		_ = fair.Checkpoint(s.ctx) // the store returns its error
@@ -166,8 +169,9 @@ func (m *Manager) finishSave(s *saveJob, err error) {
 	s.ctx.End()
 	state := &m.snapshots
 	state.saving, state.lastEnd, state.lastFailed = nil, time.Now(), err != nil
-	if err == nil {
+	if s.err = err; err == nil {
 		s.ix.changes -= s.changes
+		m.settleBacklog(s.backlog)
 	} else {
 		state.needsPurge = state.needsPurge || s.purge
 		m.core.Log().Warn("failed to save the index snapshot", "error", err)
@@ -202,51 +206,4 @@ func (m *Manager) SaveForDrain(leave func()) {
 			leave()
 		})
 	}
-}
-
-// scheduleCheckpoint arranges for a large index to be saved: when changes pause, and otherwise every
-// checkpointInterval. Each replaced snapshot costs its size again in the write-ahead log and in dead rows.
-// Shards are saved sooner, because they cost only what changed.
-func (m *Manager) scheduleCheckpoint() {
-	state, ix := &m.snapshots, m.serving
-	if state.timer != nil || ix == nil || !ix.ready || m.core.Draining() {
-		return
-	}
-	large, sharded := m.cfg.largeIndex(), m.usesShards(ix)
-	if sharded && !ix.shards.inUse {
-		// Its snapshot may be current, but the next erasure would delete all of it.
-		ix.changes = max(ix.changes, len(ix.loaded))
-	}
-	if sharded {
-		large = max(1, large/staleShare)
-	}
-	if ix.unsavedChunks() < large && (!state.needsPurge || ix.engine.View().Chunks() < large) {
-		return
-	}
-	if state.lastEnd.IsZero() && !state.needsPurge { // after an erasure there is no snapshot to fall back on
-		state.lastEnd = time.Now()
-	}
-	changes := ix.changes
-	state.timer = time.AfterFunc(checkpointDelay, func() {
-		m.host.Post(func() {
-			state.timer = nil
-			if m.serving != ix || !ix.ready || m.core.Draining() || !m.core.Active() {
-				return
-			}
-			paused := ix.changes == changes && !m.host.Ingesting()
-			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed &&
-				(paused || sharded && ix.unsavedChunks() >= m.cfg.largeIndex())
-			if m.Saving() || m.host.Erasing() || !worthwhile && time.Since(state.lastEnd) < checkpointInterval {
-				m.scheduleCheckpoint()
-				return
-			}
-			m.Save(func() {})
-		})
-	})
-}
-
-// unsavedChunks estimates how many chunks of a ready index its snapshot lacks.
-func (ix *index) unsavedChunks() int {
-	docs := int64(max(1, len(ix.loaded)))
-	return int(min(int64(ix.changes), docs) * int64(ix.engine.View().Chunks()) / docs)
 }

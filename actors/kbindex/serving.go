@@ -122,6 +122,9 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, err error)
 		grain.NotifyAll(&waiting, noMemoryError())
 		return
 	}
+	if ix.engine == nil {
+		ix.hasRescoringRows = l.hasRescoringRows
+	}
 	ix.engine, ix.loaded, ix.shards.inUse = l.engine, l.loaded, l.shards.inUse
 	ix.shards.markDirty(l.shards.dirty...)
 	for id, key := range l.corrupt {

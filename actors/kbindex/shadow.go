@@ -154,6 +154,7 @@ func (m *Manager) promoteShadow(done []*grain.Write) bool {
 		old.collectChanges(done)
 		next.Docs, next.segments, next.chunked, next.chunkedRows = old.Docs, old.segments, old.chunked, old.chunkedRows
 		next.waiting, old.waiting = old.waiting, nil
+		next.hasRescoringRows = old.hasRescoringRows // it may have copied vectors from there
 	}
 	for _, id := range s.deleted {
 		next.behind[id] = nil

@@ -98,6 +98,21 @@ func (st shardStore) listForChange(ctx context.Context) ([]storedShard, error) {
 	return shards, st.remove(ctx, leftovers)
 }
 
+// current returns the shard that has the range of s now, or storeapi.ErrNotFound.
+func (st shardStore) current(ctx context.Context, s storedShard) (storedShard, error) {
+	shards, _, err := st.list(ctx)
+	if err != nil {
+		return s, err
+	}
+
+	for _, now := range shards {
+		if now.first == s.first && now.last == s.last {
+			return now, nil
+		}
+	}
+	return s, storeapi.ErrNotFound
+}
+
 // readHead returns a shard without its vectors.
 func (st shardStore) readHead(ctx context.Context, s storedShard) (*search.Shard, error) {
 	value, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(s.name()))
@@ -120,8 +135,15 @@ func (st shardStore) readPage(ctx context.Context, s storedShard, into *search.S
 	return into.ReadPage(page, value)
 }
 
-func (st shardStore) put(ctx context.Context, name string, value []byte) error {
-	return st.change(ctx, storeapi.ShardChange{Put: map[string][]byte{name: value}})
+// putPages stores all pages of a shard under the names of s, each in a commit of its own.
+func (st shardStore) putPages(ctx context.Context, s storedShard, shard *search.Shard) error {
+	for page := range shard.Pages() {
+		put := map[string][]byte{s.pageName(int64(page)): shard.EncodePage(page)}
+		if err := st.change(ctx, storeapi.ShardChange{Put: put}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (st shardStore) change(ctx context.Context, c storeapi.ShardChange) error {

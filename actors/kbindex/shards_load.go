@@ -6,6 +6,7 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -22,7 +23,12 @@ const (
 	maxMergeDeferral = time.Hour
 	// maxShardReads is how many shards one load reads at a time. Each takes a database connection.
 	maxShardReads = 4
+	// maxShardRereads is how often a load reads a shard again that has changed during the read.
+	maxShardRereads = 3
 )
+
+// errOtherOwner marks a shard of another incarnation or model.
+var errOtherOwner = errors.New("the shard belongs to another index")
 
 // shardLoader reads shards into segments. It skips the documents that have changed since, so the index needs no
 // comparison with the state afterwards.
@@ -76,14 +82,29 @@ func (l *loader) readShards(ctx context.Context) error {
 	return nil
 }
 
-// read is safe for concurrent use. It returns storeapi.ErrNotFound for a shard of another incarnation or model.
+// read is safe for concurrent use. An erasure may replace the shard between its head and its pages. Reading it again
+// costs far less than rebuilding it from the rows.
 func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Shard, error) {
+	for rereads := 0; ; rereads++ {
+		shard, err := s.readOnce(ctx, stored)
+		mayBeReplaced := errors.Is(err, storeapi.ErrNotFound) || errors.Is(err, search.ErrCorrupt)
+		if !mayBeReplaced || rereads == maxShardRereads {
+			return shard, err
+		}
+
+		if stored, err = s.store.current(ctx, stored); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *shardLoader) readOnce(ctx context.Context, stored storedShard) (*search.Shard, error) {
 	shard, err := s.store.readHead(ctx, stored)
 	if err != nil {
 		return nil, err
 	}
 	if shard.Owner != s.shardOwner() {
-		return nil, storeapi.ErrNotFound
+		return nil, errOtherOwner
 	}
 
 	for page := range shard.Pages() {
@@ -104,7 +125,7 @@ func (s *shardLoader) add(ctx context.Context, r *shardRead) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(r.err, storeapi.ErrNotFound):
+	case errors.Is(r.err, storeapi.ErrNotFound), errors.Is(r.err, errOtherOwner):
 		return nil
 	case errors.Is(r.err, search.ErrVersion):
 		s.cfg.Logger.Info("index shard is of an earlier release; rebuilding it from chunks", "grain", s.id.String())
@@ -124,9 +145,12 @@ func (s *shardLoader) add(ctx context.Context, r *shardRead) error {
 // reconcile drops the outdated documents of a shard, and records the others as present. Decoding a document costs as
 // much as the rest of its load, so those that cannot have changed since the shard was written are not compared.
 func (s *shardLoader) reconcile(stored storedShard, shard *search.Shard) {
+	generation, hasRescoringRows := strings.CutSuffix(shard.Generation, rescoringRowsMark)
+	s.hasRescoringRows = s.hasRescoringRows && hasRescoringRows
+
 	// A shard is ahead of a preload if the owner has just written it.
 	unchangedUpTo := int64(-1)
-	if s.generation != "" && shard.Generation == s.generation && shard.Revision <= int64(s.revision) {
+	if s.generation != "" && generation == s.generation && shard.Revision <= int64(s.revision) {
 		unchangedUpTo = shard.Revision
 	}
 

@@ -60,6 +60,7 @@ func (m *Manager) writeShards(s *saveJob) {
 		isIngesting: m.host.Ingesting(),
 	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
+	w.hasRescoringRows = ix.hasRescoringRows
 
 	before := ix.shards
 	ix.shards, s.changes = shardState{inUse: true}, ix.changes
@@ -71,7 +72,7 @@ func (m *Manager) writeShards(s *saveJob) {
 		m.host.Post(func() {
 			ix.shards.markDirty(left...)
 			if errors.Is(err, errInterrupted) {
-				s.changes, err = 0, nil
+				s.changes, s.backlog, err = 0, 0, nil
 			}
 			m.finishSave(s, err)
 			m.scheduleCheckpoint()
@@ -142,7 +143,7 @@ func (w *shardWriter) surplus(s storedShard) int {
 	return s.chunks
 }
 
-// gaps returns the first document of each range that has no shard, for instance after a mass erasure or re-encryption.
+// gaps returns the first document of each range that has no shard, for instance after re-encryption.
 func (w *shardWriter) gaps() (created []int64) {
 	from := int64(0)
 	for _, next := range append(slices.Clip(w.stored), storedShard{first: math.MaxInt64}) {
@@ -281,13 +282,16 @@ func (w *shardWriter) writePages(ctx context.Context, s *storedShard, docs []*kb
 		return nil, err
 	}
 	shard.ShardLabel = search.ShardLabel{Owner: w.shardOwner(), Generation: w.generation, Revision: int64(w.revision)}
+	if w.hasRescoringRows {
+		shard.Generation += rescoringRowsMark
+	}
 
 	s.pageCount = shard.Pages()
 	for page := range shard.Pages() {
 		s.pages = append(s.pages, int64(page))
-		if err := w.store.put(ctx, s.pageName(int64(page)), shard.EncodePage(page)); err != nil {
-			return nil, err
-		}
+	}
+	if err := w.store.putPages(ctx, *s, shard); err != nil {
+		return nil, err
 	}
 	return shard.EncodeHead(), nil
 }

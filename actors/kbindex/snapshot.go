@@ -28,6 +28,8 @@ type snapshotHeader struct {
 	// Compact marks a snapshot that is compressed and omits the vectors of the models Omitted, see compact.go.
 	Compact bool     `json:"compact,omitempty"`
 	Omitted []string `json:"omitted,omitempty"`
+
+	HasRescoringRows bool `json:"rescoring_rows,omitempty"` // see [index.hasRescoringRows]
 }
 
 // vectorsLabel names the vectors that an index holds. The label is stored.
@@ -138,6 +140,7 @@ func (l *loader) restore(ctx context.Context) error {
 		}
 	}
 	l.engine, l.loaded = search.New(l.options()), make(contents)
+	l.hasRescoringRows = l.cfg.Allows(kb.FeatureRescoringRows)
 	if l.useSnapshot {
 		return l.readShards(ctx)
 	}
@@ -204,6 +207,7 @@ func (l *loader) loadSnapshot(ctx context.Context) (idx *search.Index, h snapsho
 // adopt takes the index of a snapshot and records which documents it contains.
 func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	l.engine, l.loaded = idx, make(contents, l.wanted.view.Len())
+	l.hasRescoringRows = h.HasRescoringRows
 	others := make(map[string]string) // of the documents that lack the usual vectors
 	for _, id := range h.KeywordOnly {
 		others[id] = ""

@@ -22,7 +22,7 @@ type Embedder interface {
 // expensive. It embeds passages while the CPUs are idle. Searches rescore those top candidates that it has
 // already embedded.
 //
-// Its vectors are stored only in the index and its snapshot, and are deleted with their documents.
+// Its vectors have rows under its name, like those of the embedder, and are deleted with their chunks.
 type Rescorer interface {
 	Model() string
 	SupportsPassage(in embed.Input) bool // whether it supports a passage
@@ -148,6 +148,14 @@ func (s *Set) Named(name string) *Model {
 		return s.Legacy
 	}
 	return s.Default
+}
+
+// StoredWith returns the names under which a model's vectors are stored: its own, and that of its rescoring model.
+func (s *Set) StoredWith(name string) []string {
+	if name == s.Default.Name() && s.Default.Rescorer != nil {
+		return []string{name, s.Default.Rescorer.Model()}
+	}
+	return []string{name}
 }
 
 // Offers reports whether knowledge bases may be configured with a model.

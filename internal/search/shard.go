@@ -195,6 +195,17 @@ func (s *Shard) PagesOf(ids []string) (pages []int, found bool) {
 	return slices.Compact(pages), found
 }
 
+// HasOnly reports whether the shard has no documents besides these.
+func (s *Shard) HasOnly(ids []string) bool {
+	listed := make(map[uint32]bool, len(ids))
+	for _, id := range ids {
+		if doc, found := s.part.seg.find(id); found {
+			listed[doc] = true
+		}
+	}
+	return len(listed) == len(s.part.seg.docs)
+}
+
 // Without returns a shard that has nothing of some documents, and drops them from s. Only its head and the pages
 // that [Shard.PagesOf] names differ from those of s. Those pages must have been read; the others need not.
 func (s *Shard) Without(ids []string) *Shard {

@@ -20,7 +20,7 @@ import (
 type VectorSource func(yield func(row []byte) bool) error
 
 // OmitVectors makes s refer to its vectors by digest, so that [Load] needs [Options.Vectors]. Vectors of the
-// rescoring model are stored nowhere else, and stay. The first two releases cannot read the result.
+// rescoring model stay, because earlier releases have no other copy. The first two releases cannot read the result.
 func (s *Snapshot) OmitVectors() {
 	s.digests = s.view.analyzer != analyzerFirst // its version has no room for a flag
 	s.measure()

@@ -85,6 +85,7 @@ const (
 	FeatureAttachments
 
 	FeatureRescoringRows
+	FeatureIndexWakeups
 
 	FeatureLiveRestore
 
@@ -189,8 +190,10 @@ var features = [featureCount]struct {
 	// An earlier release would not erase them with their conversation.
 	FeatureAttachments: {FormatEighth, "attachments in saved or stored conversations"},
 
-	// The vectors of the rescoring model are stored in rows, like other vectors.
+	// An index is marked once all its rescoring vectors have rows. An earlier release would add some without.
 	FeatureRescoringRows: {FormatNinth, ""},
+	// An earlier release would never delete the wake-up row of an outdated index.
+	FeatureIndexWakeups: {FormatNinth, ""},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},
