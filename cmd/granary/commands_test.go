@@ -20,7 +20,7 @@ func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	listCommands(there, "granary", command(cmdutil.Env{}))
 
 	var released []byte
-	for _, release := range []string{"", second, third, fourth, fifth, sixth, seventh} {
+	for _, release := range []string{"", second, third, fourth, fifth, sixth, seventh, eighth} {
 		released = append(released, read(t, release+"commands.txt")...)
 	}
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"math"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -22,8 +23,9 @@ import (
 // question is a command line or an API request, with its expected response.
 type question struct {
 	As string `json:"as"`
-	// Args is a command line, or one of two special forms: {"POST", method, idempotency key, body} sends an API
-	// request, and {"PROVE", number:hash, audit flags...} verifies an audit log against a known checkpoint.
+	// Args is a command line, or one of three special forms: {"POST", method, idempotency key, body} sends an API
+	// request, {"SCIM", path} reads SCIM resources, and {"PROVE", number:hash, audit flags...} verifies an audit log
+	// against a known checkpoint.
 	Args []string `json:"args"`
 	// Lines is the number of lines to read from a command that does not exit, or 0 for one that does.
 	Lines int `json:"lines,omitempty"`
@@ -40,6 +42,10 @@ func (s *server) answer(q question) any {
 	switch {
 	case q.Args[0] == "POST":
 		return parseAnswer(s.post(q.As, q.Args[1], q.Args[2], q.Args[3]))
+	case q.Args[0] == "SCIM":
+		data, err := json.Marshal(s.callSCIMAs(q.As, http.MethodGet, q.Args[1], ""))
+		check(s.t, err)
+		return parseAnswer(string(data))
 	case q.Args[0] == "PROVE":
 		return s.prove(q.As, q.Args[1], q.Args[2:]...)
 	case q.Lines > 0:

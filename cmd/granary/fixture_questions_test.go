@@ -100,6 +100,10 @@ func (i *recorder) knowledgeBase(tenant, kb string) {
 func saveQuestions(again *server, name string, list []question, omit ...string) {
 	for n := range list {
 		list[n].Answer = without(common(list[n].Answer, again.answer(list[n])), omit)
+
+		// A knowledge base reports the server's defaults, which later versions may change.
+		response, _ := list[n].Answer.(map[string]any)
+		without(response["knowledgeBase"], []string{"defaultConfig"})
 	}
 	data, err := json.MarshalIndent(list, "", " ")
 	check(again.t, err)

@@ -210,6 +210,7 @@ func (r releaseFixtures) makeDatabase(t *testing.T, old program) {
 	// An import parses and chunks the documents again, which later versions may do differently.
 	imported := recorder{server: r.openArchive(t, old)}
 	r.ask(&imported)
-	omit := slices.Concat(changingFields, []string{"revision", "chunkCount", "embeddedChunkCount", "chunks"})
+	recomputed := []string{"revision", "chunkCount", "embeddedChunkCount", "chunks", "readerVersion"}
+	omit := slices.Concat(changingFields, recomputed)
 	saveQuestions(r.openArchive(t, old), r.prefix+"archive", imported.list, omit...)
 }

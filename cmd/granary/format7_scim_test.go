@@ -27,11 +27,16 @@ type scimResponse struct {
 	Resources []scimResponse
 }
 
-func (s *server) callSCIM(method, path, body string) (response scimResponse) {
+func (s *server) callSCIM(method, path, body string) scimResponse {
+	s.t.Helper()
+	return s.callSCIMAs("acme", method, path, body)
+}
+
+func (s *server) callSCIMAs(as, method, path, body string) (response scimResponse) {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), method, s.url+"/scim/v2/"+path, strings.NewReader(body))
 	check(s.t, err)
-	req.Header = http.Header{"Authorization": {"Bearer " + s.token("acme")}, "Content-Type": {"application/scim+json"}}
+	req.Header = http.Header{"Authorization": {"Bearer " + s.token(as)}, "Content-Type": {"application/scim+json"}}
 	req.Close = true
 
 	res, err := http.DefaultClient.Do(req)

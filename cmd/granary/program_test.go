@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -217,6 +218,16 @@ func (s *server) post(as, method, key, body string) string {
 	answer, err := io.ReadAll(res.Body)
 	check(s.t, err)
 	return string(answer)
+}
+
+// mustPost sends a JSON API request as the admin of acme, and fails the test unless it succeeds.
+func (s *server) mustPost(method, body string) string {
+	s.t.Helper()
+	response := s.post("acme", "granary.v1."+method, rand.Text(), body)
+	if strings.HasPrefix(response, `{"code"`) {
+		s.t.Fatalf("%s: %s", method, response)
+	}
+	return response
 }
 
 func check(t testing.TB, errs ...error) {

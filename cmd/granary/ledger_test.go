@@ -12,11 +12,20 @@ import (
 
 // A restore finds the ledger that the seventh release wrote beside its backups, and a replay repeats its erasure.
 func TestSeventhReleasesLedgerIsFound_I5_M4(t *testing.T) {
+	testLedger(t, seventh)
+}
+
+// The eighth release gave its ledgers another name.
+func TestEighthReleasesLedgerIsFound_I5_M4(t *testing.T) {
+	testLedger(t, eighth)
+}
+
+func testLedger(t *testing.T, release string) {
 	if *makeWith != "" {
-		makeLedger(t, binary(*makeWith))
+		makeLedger(t, binary(*makeWith), release)
 	}
 	backups, data := t.TempDir(), t.TempDir()
-	unpack(t, seventh+"ledger.tar.zst", backups)
+	unpack(t, release+"ledger.tar.zst", backups)
 	key := filepath.Join(backups, "master-key")
 
 	var out bytes.Buffer
@@ -34,7 +43,7 @@ func TestSeventhReleasesLedgerIsFound_I5_M4(t *testing.T) {
 }
 
 // makeLedger saves a backup folder with its master key. Only its ledger knows that a document was erased.
-func makeLedger(t *testing.T, old program) {
+func makeLedger(t *testing.T, old program, release string) {
 	backups, data, config := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "granary.yaml")
 	check(t, os.WriteFile(config, []byte("backup: {keep: 1, directory: "+backups+"}"), 0o600))
 
@@ -57,7 +66,7 @@ func makeLedger(t *testing.T, old program) {
 
 	move(onlyFile(t, backups, "*.ledger"))
 	move(filepath.Join(data, "master-key"))
-	write(t, seventh+"ledger.tar.zst", pack(t, saved))
+	write(t, release+"ledger.tar.zst", pack(t, saved))
 }
 
 func (s *server) awaitErasure() {
