@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/dev/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p14 p15 p18 p20 p21 p23 memory d5 browse shop footprint backup bucket store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p14 p15 p18 p20 p21 p23 p25 memory d5 browse shop footprint backup bucket store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -28,7 +28,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p14 p15 p18 p20 p21 p23 memory d5 browse shop footprint backup bucket store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p14 p15 p18 p20 p21 p23 p25 memory d5 browse shop footprint backup bucket store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -75,6 +75,18 @@ large() {
 	local chunks=100000
 	[ -z "${BENCH_LARGE:-}" ] || chunks=2000000
 	"$bench" large -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -chunks "$chunks"
+}
+
+# cold needs that folder, and Python with pip for LanceDB.
+cold() {
+	if [ -z "${GRANARY_BENCH_DOCS:-}" ]; then
+		echo "bench: the first search is left out; set GRANARY_BENCH_DOCS to a folder of Markdown files" >&2
+		return 0
+	fi
+
+	local chunks=10000,100000
+	[ -z "${BENCH_LARGE:-}" ] || chunks+=,1000000
+	"$bench" cold -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -chunks "$chunks" -python "$(lancedb_python)"
 }
 
 # replicas needs that folder too, and control groups.
@@ -175,6 +187,7 @@ part p20 "$bench" neighbors -granary "$granary" -lasts "$p20_lasts"
 part p14 replicas
 part p21 workers
 part p23 large
+part p25 cold
 part memory "$bench" memory -granary "$granary"
 part browse gobench "100,000 documents with 4 headings and 4 metadata keys each; without the gateway" ./internal/search '^BenchmarkL5_Browse$' 500x
 part shop gobench "100,000 products, three facets; without the gateway" ./internal/search '^BenchmarkL7_ResultsPage$' 500x

@@ -1,4 +1,4 @@
-"""Loads and searches LanceDB, as the peer of `bench lancedb` and `bench documents`.
+"""Loads and searches LanceDB, as the peer of `bench lancedb`, `bench documents` and `bench cold`.
 
 The only argument is the folder of the database. Each line of standard input is a JSON request, whose
 "action" names a method of Peer. Each line of standard output is a JSON response. Its "cpu" has the
@@ -28,12 +28,13 @@ Vectors = npt.NDArray[np.float32]
 
 
 class Peer:
-    """One table of texts, vectors and metadata."""
+    """A database of texts, vectors and metadata. Requests go to the table that was last added to or opened."""
 
     table: Table
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.database = lancedb.connect(folder)
         self.replaced_bytes = 0  # of vector indexes that were replaced, whose files stay
         self.index_bytes = 0  # of the current vector index
 
@@ -46,10 +47,11 @@ class Peer:
         if metadata := request["metadata"]:
             columns |= {key: [values[key] for values in metadata] for key in metadata[0]}
 
-        if hasattr(self, "table"):
+        name = request["table"] or "chunks"
+        if hasattr(self, "table") and self.table.name == name:
             self.table.add(pa.table(columns))
         else:
-            self.table = lancedb.connect(self.folder).create_table("chunks", pa.table(columns))
+            self.table = self.database.create_table(name, pa.table(columns))
 
     def index_text(self, _: Message) -> None:
         self.table.create_index("text", config=FTS())
@@ -74,6 +76,11 @@ class Peer:
             if request["filter"]:
                 query = query.where(request["filter"], prefilter=True)
             hits(query, text)
+
+    def open_and_search(self, request: Message) -> None:
+        """Opens a table that another process has written, and runs hybrid searches on it."""
+        self.table = self.database.open_table(request["table"])
+        self.hybrid(request)
 
     def keyword(self, request: Message) -> None:
         for text in request["texts"]:

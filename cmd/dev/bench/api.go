@@ -45,6 +45,12 @@ func (a api) at(s *server) api {
 	return a
 }
 
+// in returns the same caller for another knowledge base.
+func (a api) in(kb string) api {
+	a.kb = kb
+	return a
+}
+
 // with returns the same caller with one more header.
 func (a api) with(name, value string) api {
 	a.header = a.header.Clone()

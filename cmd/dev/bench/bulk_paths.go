@@ -231,11 +231,7 @@ func (r *bulkRun) awaitNewModel(ctx context.Context) error {
 }
 
 // caller returns the admin's API for a knowledge base.
-func (r *bulkRun) caller(kb string) api {
-	a := r.server.api
-	a.kb = kb
-	return a
-}
+func (r *bulkRun) caller(kb string) api { return r.server.in(kb) }
 
 func (r *bulkRun) callKnowledgeBases(ctx context.Context, method string, request proto.Message) error {
 	return r.server.call(ctx, "KnowledgeBaseService/"+method, request, nil)

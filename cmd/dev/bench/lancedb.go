@@ -23,8 +23,13 @@ type lanceBench struct {
 	chunks, questions, rounds int
 
 	server *server
-	mu     sync.Mutex
-	texts  []string // the texts that the server embedded
+	embeddingLog
+}
+
+// embeddingLog collects the texts that a server embeds, so that a peer can get the same chunks.
+type embeddingLog struct {
+	mu    sync.Mutex
+	texts []string
 }
 
 const pythonUsage = "a Python with tools/peers/requirements.txt; without it, only Granary is measured"
@@ -47,16 +52,24 @@ func lanceMode(fs *flag.FlagSet) measurement {
 	}
 }
 
-func (b *lanceBench) record(texts []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.texts = append(b.texts, texts...)
+func (l *embeddingLog) record(texts []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.texts = append(l.texts, texts...)
 }
 
-func (b *lanceBench) embedded() []string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Clone(b.texts)
+func (l *embeddingLog) embedded() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.texts)
+}
+
+// take returns the texts so far, and forgets them.
+func (l *embeddingLog) take() (texts []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	texts, l.texts = l.texts, nil
+	return texts
 }
 
 // ingest adds files in the order of their names until there are enough chunks.

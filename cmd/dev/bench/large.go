@@ -50,7 +50,7 @@ func (b *largeBench) run(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	b.documents = joinIntoDocuments(files)
+	b.documents = joinIntoDocuments(files, longDocumentBytes)
 	b.queries = excerpts(b.documents, 5*b.questions+1)
 
 	b.server = e.newServer("large", e.embedding)
@@ -80,9 +80,9 @@ func runSteps(ctx context.Context, chosen []string, steps []documentsStep) error
 	return nil
 }
 
-// joinIntoDocuments cuts the paragraphs of consecutive files into long documents. It shuffles those, so that topics and
-// languages are mixed in every segment, as they are when many people upload.
-func joinIntoDocuments(files []string) (documents []string) {
+// joinIntoDocuments cuts the paragraphs of consecutive files into documents of at least size bytes. It shuffles those,
+// so that topics and languages are mixed in every segment, as they are when many people upload.
+func joinIntoDocuments(files []string, size int) (documents []string) {
 	var document strings.Builder
 	for _, file := range files {
 		file = strings.ReplaceAll(file, "\r\n", "\n")
@@ -92,7 +92,7 @@ func joinIntoDocuments(files []string) (documents []string) {
 
 		for paragraph := range strings.SplitSeq(file, "\n\n") {
 			document.WriteString(paragraph + "\n\n")
-			if document.Len() >= longDocumentBytes {
+			if document.Len() >= size {
 				documents = append(documents, document.String())
 				document.Reset()
 			}
@@ -128,10 +128,19 @@ func (b *largeBench) ingest(ctx context.Context) error {
 		return err
 	}
 
+	if err := s.addRepeated(ctx, b.documents, b.chunks, round); err != nil {
+		return err
+	}
+	return s.awaitIdle(ctx)
+}
+
+// addRepeated adds rounds of documents until the knowledge base has that many chunks. If the documents are too few,
+// it repeats them.
+func (a api) addRepeated(ctx context.Context, documents []string, chunks, round int) error {
 	for {
-		k, err := s.state(ctx)
-		if err != nil || k.GetChunkCount() >= int64(b.chunks) {
-			return errors.Join(err, s.awaitIdle(ctx))
+		k, err := a.state(ctx)
+		if err != nil || k.GetChunkCount() >= int64(chunks) {
+			return err
 		}
 
 		added := readyDocuments(k)
@@ -142,10 +151,10 @@ func (b *largeBench) ingest(ctx context.Context) error {
 		err = inParallel(connections, round, func(i int) error {
 			// Without its number, a repeated document would be a duplicate.
 			n := added + i
-			return s.addMarkdown(ctx, n, fmt.Sprintf("%s\nNo. %d\n", b.documents[n%len(b.documents)], n))
+			return a.addMarkdown(ctx, n, fmt.Sprintf("%s\nNo. %d\n", documents[n%len(documents)], n))
 		})
 		if err == nil {
-			err = s.awaitReady(ctx, added+round)
+			err = a.awaitReady(ctx, added+round)
 		}
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
 //	documents  P15 to P17: import, start, search and erasure with many small documents, compared with LanceDB
 //	large      P23 start, search and erasure with millions of chunks in long, real documents
+//	cold       P25 the first search of a knowledge base, before and after deletions, compared with LanceDB
 //	replicas   P14 searches of one knowledge base on one node and with replicas, and its first hit after a kill
 //	bulk       P18 CPU time and embedding requests of reindex, restore and mass deletion, compared with the import
 //	workers    P21 ingestion of PDFs into one knowledge base, on one node and with workers
@@ -80,6 +81,7 @@ func run(ctx context.Context, args []string) error {
 		"permissions": permissionsMode,
 		"documents":   documentsMode,
 		"large":       largeMode,
+		"cold":        coldMode,
 		"replicas":    replicasMode,
 		"bulk":        bulkMode,
 		"workers":     workersMode,

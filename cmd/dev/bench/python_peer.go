@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -25,6 +26,7 @@ type pythonPeer struct {
 	synthetic *syntheticEmbedder
 	in        *json.Encoder
 	out       *json.Decoder
+	stop      func() error // ends the process, and leaves its files to the next one
 }
 
 type peerRequest struct {
@@ -35,6 +37,7 @@ type peerRequest struct {
 	Index    string              `json:"index"`
 	Column   string              `json:"column"`
 	Filter   string              `json:"filter"`
+	Table    string              `json:"table"`
 }
 
 type peerResponse struct {
@@ -55,8 +58,10 @@ func (e *env) startPeer(ctx context.Context, python, name string) (*pythonPeer, 
 	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		return nil, err
 	}
-	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(dir)) })
-	return &pythonPeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
+
+	stop := sync.OnceValue(func() error { return errors.Join(in.Close(), cmd.Wait()) })
+	e.onExit(func() error { return errors.Join(stop(), os.RemoveAll(dir)) })
+	return &pythonPeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out), stop: stop}, nil
 }
 
 // ask sends a request with the vectors of its texts, and waits for the response.

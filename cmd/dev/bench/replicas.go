@@ -54,7 +54,7 @@ func (b *replicasBench) run(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	b.corpus.documents = joinIntoDocuments(files)
+	b.corpus.documents = joinIntoDocuments(files, longDocumentBytes)
 
 	// The groups are removed last, after the nodes have exited.
 	for i := 0; i < replicaNodes && slices.Contains(b.steps, "search"); i++ {

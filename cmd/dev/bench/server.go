@@ -16,7 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/cmd/dev/internal/procstat"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/testkit/porttest"
@@ -226,10 +225,16 @@ func (s *server) awaitIdle(ctx context.Context) error { return awaitIdle(ctx, s.
 
 // awaitIdle waits until the CPU time of a process has almost stopped rising.
 func awaitIdle(ctx context.Context, cpu func() (time.Duration, error)) error {
+	return awaitIdleFor(ctx, 3*time.Second, cpu)
+}
+
+// awaitIdleFor waits until a process has used at most 4 % of a core for one period. Gossip and leases alone take
+// more than half of that.
+func awaitIdleFor(ctx context.Context, period time.Duration, cpu func() (time.Duration, error)) error {
 	before := -time.Second
-	return poll(ctx, 3*time.Second, func() (bool, error) {
+	return poll(ctx, period, func() (bool, error) {
 		now, err := cpu()
-		idle := now-before <= 12*procstat.Tick // gossip and leases alone take about 7
+		idle := now-before <= period*4/100
 		before = now
 		return idle, err
 	})
