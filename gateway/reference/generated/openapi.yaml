@@ -12551,6 +12551,7 @@ components:
                       - DRAFT_NOT_FOUND
                       - DRAFT_READING
                       - DRAFT_SOURCE_UNREADABLE
+                      - ERASURE_PENDING
                       - ETAG_MISMATCH
                       - FIELD_MASK_INVALID
                       - FILE_NOT_FOUND
