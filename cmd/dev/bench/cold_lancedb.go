@@ -39,9 +39,9 @@ func writeTable(peer *pythonPeer, table string, texts []string) error {
 	for rows := range slices.Chunk(texts, batch) {
 		requests = append(requests, peerRequest{Action: "add", Table: table, Texts: rows})
 	}
-	requests = append(requests, peerRequest{Action: "index_text"}, peerRequest{Action: "index_vectors", Index: indexIVF})
+	indexes := []peerRequest{{Action: "index_text"}, {Action: "index_vectors", Index: indexIVF}}
 
-	for _, req := range requests {
+	for _, req := range append(requests, indexes...) {
 		if _, err := peer.ask(req); err != nil {
 			return err
 		}
