@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, root, test } from "./harness";
+import { expect, root, Server, test } from "./harness";
 import { button } from "./harness/controls";
 import { saveForManual } from "./harness/manual";
 import { cite, Model } from "./harness/model";
 import { withStubService } from "./harness/stubService";
 
-test("the README's first search works in the console @manual @long", async ({ page, server, open }) => {
+test("the console guide's picture shows a search of the runbooks @manual @long", async ({ page, server, open }) => {
   await server.cli("kb", "create", "runbooks", "--display-name", "Runbooks");
   await server.cli("doc", "add", "runbooks", join(root, "docs/runbooks"), "--wait");
 
@@ -17,38 +17,37 @@ test("the README's first search works in the console @manual @long", async ({ pa
   await saveForManual(page, "console");
 });
 
-test("the README's picture shows a cited answer from the runbooks @manual @long", async ({ page, open }) => {
-  // The scripted LLM only quotes sentences, and only those that the search has put into its prompt.
-  const sentences = [
-    "Lower `memory.indexes`, or unload small, idle knowledge bases sooner with `memory.trim_after` and `memory.passivate_after`.",
-    "Give the server more memory, or run fewer parsers (`parse.workers`).",
-    "Move the largest tenant with `granary cluster relocate TENANT --to NODE`, or add a node.",
-  ];
-  const model = new Model();
-  model.answer = (prompt) => sentences.filter((s) => prompt.includes(s)).map((s) => `- ${cite(prompt, s)}\n`);
+test("the README's picture shows a real model's answer from the handbook @manual @long", async ({ page, open }) => {
+  // A scripted answer would make the caption untrue, so only a real model may replace the picture.
+  const model = process.env.CONSOLE_TEST_OLLAMA_MODEL;
+  test.skip(!model, "CONSOLE_TEST_OLLAMA_MODEL names no model of a running Ollama");
 
-  await withStubService(
-    model.serve,
-    async (server) => {
-      await server.cli("kb", "create", "runbooks", "--display-name", "Runbooks");
-      await server.cli("doc", "add", "runbooks", join(root, "docs/runbooks"), "--wait");
+  // On a CPU, the model may take minutes.
+  const timeout = 20 * 60_000;
+  test.setTimeout(timeout);
 
-      const size = { width: 1440, height: 724 };
-      await page.setViewportSize(size);
-      await open("/home", { tenant: server.caller("dev") });
-      await page.getByLabel("Question", { exact: true }).fill("The server uses too much memory. What can I do?");
-      await button(page, "Ask").click();
-      await expect(button(page, "Regenerate")).toBeVisible();
+  const answers = { provider: "ollama", url: process.env.CONSOLE_TEST_OLLAMA_URL, model, rewrite: "rules" };
+  const server = new Server({ answers });
+  try {
+    await server.start();
+    await server.cli("kb", "create", "company", "--display-name", "Company handbook");
+    await server.cli("doc", "add", "company", join(root, "examples/handbook"), "--wait");
 
-      const citations = page.getByRole("log").getByRole("button", { name: /^Citation 1:/ });
-      await expect(citations).toHaveCount(sentences.length);
-      await citations.first().click();
-      await expect(page.getByText("If the server uses too much memory")).toBeInViewport();
-      await page.mouse.move(0, 0);
-      await saveForManual(page, "answer", size);
-    },
-    (url) => ({ answers: { provider: "openai", url: `${url}/v1`, model: "test" } }),
-  );
+    const size = { width: 1440, height: 640 };
+    await page.setViewportSize(size);
+    await open("/home", { tenant: server.caller("dev") });
+    await page.getByLabel("Question", { exact: true }).fill("How many unused vacation days can I carry over?");
+    await button(page, "Ask").click();
+    await expect(button(page, "Regenerate")).toBeVisible({ timeout });
+
+    const citations = page.getByRole("log").getByRole("button", { name: /^Citation \d+:/ });
+    await citations.first().click();
+    await expect(page.getByText("You must take them by 31 March").last()).toBeInViewport();
+    await page.mouse.move(0, 0);
+    await saveForManual(page, "answer", size);
+  } finally {
+    await server.remove();
+  }
 });
 
 /** Returns the sample site that the website tutorial writes, by path. */
