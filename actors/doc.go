@@ -15,6 +15,15 @@
 //	drafts       previews and estimates
 //	sourcesync   one run of a connector
 //	webhook      the delivery of a tenant's events
+//	kbread       pages of documents, and ranges of their text
+//	kbimages     images of pages and figures
+//	kbtables     spreadsheets and records as tables
+//	multisearch  searches in several knowledge bases, and paged ones
+//	replication  the replicas of a knowledge base, and the routing of searches to them
+//	offload      parsing and embedding on other nodes
+//	redaction    removes the names and metadata of erased documents from a journal
+//	restore      copies a tenant or knowledge base from a backup
+//	vectorcheck  compares an external vector store with the documents
 //
 //	sched        a node's fair CPU slots and a tenant's concurrency permits
 //	ratelimit    a node's share of the rate limits

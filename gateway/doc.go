@@ -19,4 +19,10 @@
 // encoding, panic recovery, deadline, authentication, the disk-full check, validation, ETags, the handler. The
 // deadline comes before authentication, which may wait for the tenant. Recovery comes after the logs, so that a
 // panic is logged like any other error.
+//
+// The calls of SessionService arrive without a credential. Its requests name a tenant, and prove a
+// password, a link or a sign-in at that tenant's identity provider. The operators' RPCs are in service/operator.
+//
+// In a cluster, a step that fails for lack of the database or another node is repeated for a few seconds, if that
+// is safe (package outage).
 package gateway

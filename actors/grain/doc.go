@@ -40,7 +40,7 @@
 // the node hands the grain off. A call that changed nothing then gets an error with the method
 // NotApplied, and package cluster retries it on the next owner. A commit without an answer is in
 // doubt. Recovery resolves it by acquiring the grain again; callers get OUTCOME_UNKNOWN only if
-// that fails.
+// that fails. The calls of a commit that has failed or was rejected get UNAVAILABLE.
 //
 // # Invariants
 //

@@ -28,5 +28,26 @@
 //   - Stored chunks and vectors are checkpoints. A crash repeats at most one batch of embeddings.
 //   - Every run is registered in [Runs] while it can write, so that an erasure can wait for it.
 //
+// # Steps
+//
+// A run takes a fairly shared slot for each unit of work (package sched), and its CPU time from the node's gate.
+// Wherever a step runs, only the owner stores and commits its result.
+//
+//   - Fetching checks the address at each redirect. If the source has not changed, document.unchanged ends the run.
+//   - Parsing runs in a child process. A recording is instead decoded by ffmpeg in that sandbox, and sent to the
+//     transcription service in parts (recording.go).
+//   - Before chunking, an LLM may describe the figures (describe.go).
+//   - Embedding also writes the vectors to Qdrant, if that is used. The vectors of an external model are part of
+//     the source, and are only copied (own_vectors.go).
+//
+// The documents of a Batch share commits, embedding calls and one index segment. A [BuildBatch] reindexes small
+// documents with the same steps.
+//
+// Derived text, which includes the results of OCR (ocr.go), is one more blob of the document. The event
+// document.derived replaces it after each part (derived.go). A retry or a reindex reads it instead of paying again,
+// and it becomes garbage with its source.
+//
+// # Tests
+//
 // Tests that run this package on a node are in the parent directory: actors/ingest_*_test.go.
 package ingest

@@ -4,6 +4,11 @@
 //	rate limit ─▶ result cache ─▶ shared ranking cache ─▶ search slot ─▶ embed the query
 //	           ─▶ search the index ─▶ rerank ─▶ load and highlight texts ─▶ response
 //
+// In a cluster, the gateway's node embeds the query before it calls the owner (forward.go).
+//
+// A point-in-time search masks the documents that have changed since, and overlays a small index of their previous
+// versions. Their vectors come from the chunk store, even if Qdrant holds the current ones.
+//
 // Authority: none. A search changes nothing but caches and counters. NewQuery runs on the knowledge
 // base's mailbox. Run does not, and reads only the [Target] and the concurrency-safe [Index].
 //

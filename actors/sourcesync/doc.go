@@ -2,6 +2,16 @@
 // that may have changed, and reports the ones that are gone. It reads a website by crawling it, and any other source
 // through package connector.
 //
+// The event site.run_begun starts a run, which streams the listing, and fetches the items whose fingerprint differs
+// from their document's. Each change is atomic: it has the access rule, the name or content, and document.synced
+// with the new fingerprint. Concurrent changes share a commit. For a sample of the items, readerCheck first asks
+// the source about their readers. An account with a hidden address is a group, which a link fills (accounts.go in
+// package tenant).
+//
+// A part of the source that cannot be listed is a gap ([connector.Gaps]). The knowledge base commits the deletions
+// outside the gaps, and then site.run_ended with the cursor. A run whose deletions make room under a quota starts
+// again (sites_quota.go in package kbgrain).
+//
 // Authority: none. A run works off the mailbox, on a snapshot of the documents. It changes the knowledge
 // base only through idempotent calls, and the knowledge base decides what to do with its [Result].
 //

@@ -1,6 +1,6 @@
 // Package kb is the domain model of a knowledge base: its documents, the events that change them,
-// and the errors of the API. It imports only the standard library and package settings, and
-// uses no clock, network, store or goroutine; callers pass in times and ids.
+// and the errors of the API. It imports only the standard library, Unicode normalization and small domain
+// packages, and uses no clock, network, store or goroutine; callers pass in times and ids.
 //
 // The state is event-sourced: a [KB] is the fold of its events ([KB.Apply]).
 // A command "decides" events: it validates a request and returns events without changing
@@ -39,4 +39,38 @@
 //   - An origin belongs to at most one live document. A document is replaced only by a
 //     request that has its origin or names it ([KB.Add]).
 //   - A command never decides an event that [KB.Apply] rejects.
+//
+// # Access rules
+//
+// A document's folder follows from its origin (folder.go). The rules of its folders join its [BoundRules] whenever
+// an event is applied (folder_binding.go), so no route can miss them. They are not stored with the document, so
+// restricting a folder is one event. A verified answer gets the rules of its sources in the same way
+// (verified_sources.go).
+//
+// A connector's own rule is stored in the rule of each of its documents, beside the item's. So every reader of
+// rules enforces it, and it can change without the source.
+//
+// # Connectors
+//
+// The stored names of a [Connector], such as those of its events, say "site" for every type of source. Its settings
+// and secrets are events in the encrypted journal.
+//
+// # Versions
+//
+// Previous versions belong to their document, so storage accounting and erasure cover them.
+//
+// A reread replaces the text that an older reader has extracted (package versions). It is a version of the lowest
+// priority, which ends as document.unchanged instead of failing (reread.go).
+//
+// # Archives
+//
+// Each file in a ZIP or tar archive becomes a document, a member, whose origin names the archive. [KB.WithMembers]
+// extends each commit that deletes an archive, or changes its rule or metadata, to its members. Deleting a member
+// also erases the stored versions of its archive (members_access.go).
+//
+// # Imported tables
+//
+// An import sends its choices with the records, and the batch remembers them (table_readings.go). Whether a number
+// is a percentage or merged is a mark on its type (number_marks.go), so filters and SQL need nothing but the
+// documents that their caller may see.
 package kb

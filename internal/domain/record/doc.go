@@ -4,7 +4,8 @@
 //	                        │ edits                      │
 //	                        └────────────────────────────┴──[Record.Fields]──► the object that hits return
 //
-// The source is stored like that of any document, so versions, erasure, exports and backups cover it.
+// The source is stored like that of any document, so versions, erasure, exports and backups cover it. A record's
+// short fields are its metadata. Ingestion renders its text under the field settings, without hidden fields.
 //
 // Invariants:
 //
