@@ -12,13 +12,18 @@ import (
 // additionsOf returns each kind of call that adds the documents "other" and "doc", or only the second.
 func additionsOf(c *client, text string) map[string]*nodev1.KnowledgeBaseCall {
 	both := func() []*nodev1.AddDocument {
-		return []*nodev1.AddDocument{c.addCall("other", "other").GetAddDocument(), c.addCall("doc", text).GetAddDocument()}
+		return []*nodev1.AddDocument{
+			c.addCall("other", "other").GetAddDocument(),
+			c.addCall("doc", text).GetAddDocument(),
+		}
 	}
 
 	return map[string]*nodev1.KnowledgeBaseCall{
 		"one":  c.addCall("doc", text),
 		"each": {Operation: &nodev1.KnowledgeBaseCall_AddEach{AddEach: &nodev1.AddEach{Documents: both()}}},
-		"all":  {Operation: &nodev1.KnowledgeBaseCall_AddDocuments{AddDocuments: &nodev1.AddDocuments{Documents: both()}}},
+		"all": {
+			Operation: &nodev1.KnowledgeBaseCall_AddDocuments{AddDocuments: &nodev1.AddDocuments{Documents: both()}},
+		},
 		"upsert": {Operation: &nodev1.KnowledgeBaseCall_UpsertDocuments{
 			UpsertDocuments: &nodev1.UpsertDocuments{Documents: both()},
 		}},
@@ -45,7 +50,8 @@ func TestAnAdditionWaitsForTheErasureOfItsIDAndInheritsNothing_I3(t *testing.T) 
 				erase()
 				c.do((<-added).err)
 				d := c.ready("doc")
-				if d.GetVersion() != 1 || len(d.GetMetadata()) > 0 || env.countEvents("notes", "document.deleted") != 1 {
+				if d.GetVersion() != 1 || len(d.GetMetadata()) > 0 ||
+					env.countEvents("notes", "document.deleted") != 1 {
 					t.Errorf("the new document is %v", d)
 				}
 				c.wantWord("penguin", "doc@1")

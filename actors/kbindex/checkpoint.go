@@ -123,7 +123,8 @@ func (m *Manager) Repair() {
 	m.setCheckpointDue(true)
 
 	// An index that has given up its memory takes it again once, when the ingestion has ended.
-	if m.serving == nil && !(m.lacksMemory && m.host.Ingesting()) {
+	waitsForIngestion := m.lacksMemory && m.host.Ingesting()
+	if m.serving == nil && !waitsForIngestion {
 		m.Load()
 	}
 	m.scheduleCheckpoint()
