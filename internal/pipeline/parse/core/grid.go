@@ -9,6 +9,9 @@ import (
 // so code that does not check for it sees an empty cell.
 const Spanned = "\v\f\v"
 
+// SpannedDown is such a placeholder for a cell that is merged with one above it, whose text is too long to repeat.
+const SpannedDown = "\v\f\f"
+
 // Grid lays out the cells of a table that has column and row spans. The text of a merged cell is placed in its
 // first column, and is repeated in each of its rows.
 type Grid struct {

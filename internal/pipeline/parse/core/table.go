@@ -17,7 +17,8 @@ const maxTitleBytes = 300
 
 // TableText renders a table as text, one line for each row. With a header, each cell is labeled with its
 // column's name ("Price: 3; Colour: red"), so that a line makes sense in a chunk that holds only some of the
-// rows. Key-value tables read "Room: 12". Other rows have pipes between their cells, including empty ones.
+// rows. Key-value tables read "Room: 12". Other rows have pipes between their cells, including empty ones. A
+// merged cell appears in each of its columns, in either kind of row.
 //
 // After an empty row, or at an emphasized one, another table may begin, with a header of its own.
 type TableText struct {
@@ -44,6 +45,7 @@ type TableText struct {
 	strayRows      int      // since the last record
 	followsValues  bool     // the last row with several cells was no row of emphasized names
 
+	merged   mergedCells
 	sections []tableSection
 }
 
@@ -132,6 +134,7 @@ func (t *TableText) withoutNames(lim Limits, rows []TableRow, from, to int) erro
 		start = t.Len()
 	}
 
+	t.merged.findLayoutColumns(rows[from:], to-from)
 	for _, row := range rows[from:to] {
 		if err := t.row(lim, row); err != nil {
 			return err
@@ -192,6 +195,8 @@ func (t *TableText) continuesTable(rows []TableRow) bool {
 func (t *TableText) WithHeader(lim Limits, rows []TableRow, from, to int) error {
 	t.headerDetected, t.buffered = true, nil
 	t.followsValues = false
+	t.merged.findLayoutColumns(rows[from:], to-from)
+
 	atStart := t.Len() == 0
 	section := tableSection{start: t.Len()}
 	for _, row := range rows[:from] {
@@ -341,6 +346,8 @@ func (t *TableText) writePipedRow(lim Limits, cells []string) error {
 
 // writePiped writes the cells from a column on, separated by pipes. Empty cells keep their positions.
 func (t *TableText) writePiped(lim Limits, cells []string, from int) error {
+	cells = t.merged.fill(cells, t.Used, t.Len())
+
 	pendingBlanks, wrote := 0, false
 	for i := from; i < len(cells); i++ {
 		cell := Collapse(cells[i])

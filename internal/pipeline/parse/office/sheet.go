@@ -343,6 +343,13 @@ func (l *sheetLayout) formattedRow(cells []sheetCell) core.TableRow {
 	for _, c := range cells {
 		row.Emphasis = core.WithEmphasis(row.Emphasis, l.place(c.column), c.emphasis)
 	}
+
+	// The cells below a text that is too long to repeat must not read as empty ones.
+	for _, m := range l.open {
+		for i := m.from; i < min(m.to, len(row.Cells)) && row.Cells[i] == ""; i++ {
+			row.Cells[i] = core.SpannedDown
+		}
+	}
 	return row
 }
 

@@ -178,7 +178,9 @@ func (m *markupReader) asWritten(text string) {
 func (m *markupReader) table(rows [][]string, heads int) {
 	for _, row := range rows {
 		for i := range row {
-			row[i] = core.Collapse(m.plain(row[i]))
+			if row[i] != core.Spanned {
+				row[i] = core.Collapse(m.plain(row[i]))
+			}
 		}
 	}
 	m.flush()

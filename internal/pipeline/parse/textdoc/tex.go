@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // maxTeXArgument limits the search for a command's closing brace.
@@ -246,14 +248,22 @@ func (r *texReader) tabular(env, rest string) string {
 		r.asWritten(text)
 		return after
 	}
+
 	var rows [][]string
+	rowSpans := make(texRowSpans)
 	for row := range strings.SplitSeq(strings.NewReplacer(`\tabularnewline`, `\\`, `\\`, `\\`, `\&`, "\x00").Replace(text), `\\`) {
 		var cells []string
 		for cell := range strings.SplitSeq(row, "&") {
 			cell, span := texSpan(strings.ReplaceAll(cell, "\x00", `\&`))
-			cells = append(append(cells, cell), make([]string, span-1)...)
+			cells = append(cells, rowSpans.resolve(len(cells), cell, r.plain))
+			cells = append(cells, slices.Repeat([]string{core.Spanned}, span-1)...)
 		}
 		rows = append(rows, cells)
+
+		// In the first row, \multirow only centers a column's name beside those that take two lines.
+		if len(rows) == 1 {
+			clear(rowSpans)
+		}
 	}
 	r.table(rows, 0)
 	return after
@@ -270,6 +280,41 @@ func texSpan(cell string) (text string, columns int) {
 		return cell, 1
 	}
 	return before + text + rest, min(max(columns, 1), 16)
+}
+
+// texRowSpans has, by column, the cells that \multirow merges with those below them.
+type texRowSpans map[int]texRowSpan
+
+type texRowSpan struct {
+	text string
+	rows int // that it has yet to cover
+}
+
+// resolve reads a cell that may be \multirow{2}{*}{text}. The source has a blank cell in each further row of such a
+// cell, which gets its text. plain removes markup, such as the rule before a row.
+func (s texRowSpans) resolve(column int, cell string, plain func(string) string) string {
+	const maxRows = 64
+
+	if above := s[column]; above.rows > 0 && !core.HasText(plain(cell)) {
+		s[column] = texRowSpan{above.text, above.rows - 1}
+		return above.text
+	}
+	delete(s, column)
+
+	before, rest, found := strings.Cut(cell, `\multirow`)
+	if !found {
+		return cell
+	}
+	count, rest, _ := texGroup(texWithoutOption(rest), '{', '}')
+	_, rest, _ = texGroup(texWithoutOption(rest), '{', '}') // skip the width
+	text, rest, ok := texGroup(texWithoutOption(rest), '{', '}')
+	rows, err := strconv.Atoi(count)
+	if !ok || err != nil {
+		return cell
+	}
+
+	s[column] = texRowSpan{text, min(rows, maxRows) - 1}
+	return before + text + rest
 }
 
 func isTeXLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }

@@ -13,12 +13,12 @@ import (
 
 const (
 	pdf      = 1 // also image files, whose scans get the same layout
-	word     = 1
-	slides   = 1
-	sheets   = 1
+	word     = 2
+	slides   = 2
+	sheets   = 2
 	csv      = 1
-	html     = 1
-	markup   = 1 // Org, reStructuredText, AsciiDoc, TeX and notebooks
+	html     = 2
+	markup   = 2 // Org, reStructuredText, AsciiDoc, TeX and notebooks
 	markdown = 0
 	text     = 0 // all other text formats
 	mail     = 0 // without attachments
