@@ -60,7 +60,9 @@ func (s *server) reviewItem(state v1.ReviewState, question string) *v1.ReviewIte
 // addReviews turns on the answer log, resolves a complaint about a shared answer, and dismisses an unanswered query.
 func (m *fixtureBuilder) addReviews() {
 	m.mustPost("QualityService/UpdateReviewSettings", fmt.Sprintf(
-		`{"settings": {"answerLog": "ANSWER_LOG_NAMED", "retentionDays": %d, "restrictedEditors": true}}`, answerLogDays))
+		`{"settings": {"answerLog": "ANSWER_LOG_NAMED", "retentionDays": %d, "restrictedEditors": true}}`,
+		answerLogDays,
+	))
 
 	token := m.askSite(&v1.AskRequest{Question: loggedQuestion})
 	m.mustPost("SearchService/GiveFeedback", fmt.Sprintf(`{"knowledgeBase": "site", "answerToken": %q,
