@@ -3274,10 +3274,10 @@ paths:
       tags:
         - QualityService
       operationId: listUnansweredQuestions
-      summary: Lists queries from the last 30 days that found no good result, or that the LLM declined to answer
+      summary: Lists queries from the last 30 days that found no good result, or that the LLM declined to answer, entirely or in part
       description: |-
-        Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
-        Returns up to 200, most frequent first.
+        Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
+        entirely or in part. Returns up to 200, most frequent first.
 
         Required role: editor.
       x-granary-role: editor
@@ -19546,6 +19546,13 @@ components:
         confidential:
           description: Some editors who can read the test questions may not read this question.
           type: boolean
+        partialAnswerCount:
+          description: Number of answers that left a part of the question open. `unansweredCount` does not count them.
+          type: string
+          format: int64
+        openPart:
+          description: The words of the question that name what such an answer last left open. Empty if that is not known.
+          type: string
     ReviewSettings:
       description: What the editors of a tenant's knowledge bases can review.
       type: object
@@ -21805,6 +21812,13 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        partialAnswers:
+          description: Number of answers that left a part of this question open. `searches` does not count them.
+          type: string
+          format: int64
+        openPart:
+          description: The words of the question that name what such an answer last left open. Empty if that is not known.
+          type: string
     UndeleteTenantRequest:
       type: object
       required:

@@ -196,6 +196,9 @@ func unansweredProto(q searchlog.Question) *granaryv1.UnansweredQuestion {
 		Searches: q.Searches,
 		Reports:  q.Reports,
 		LastTime: wire.Timestamp(q.Last),
+
+		PartialAnswers: q.Partial,
+		OpenPart:       q.OpenPart,
 	}
 }
 
@@ -232,12 +235,17 @@ func (w withoutQueries) Searched(_ string, took time.Duration, _ bool) {
 
 func recordQuestion(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetRecordQuestion()
-	g.ensureWork().searchLog.recorder().RecordAsked(searchlog.Asked{
+	asked := searchlog.Asked{
 		Question:   r.GetQuestion(),
 		Unanswered: r.GetUnanswered(),
 		Shared:     r.GetShared(),
 		Anonymous:  r.GetAnonymous(),
-	})
+	}
+	if g.cfg.Allows(kb.FeaturePartialAnswers) {
+		asked.PartlyAnswered, asked.OpenPart = r.GetPartlyAnswered(), r.GetOpenPart()
+	}
+
+	g.ensureWork().searchLog.recorder().RecordAsked(asked)
 	g.reply(c, wire.DoneReply())
 }
 

@@ -117,7 +117,7 @@ func readInboxQuestions(
 	h *nodev1.Header,
 ) (out []*nodev1.InboxQuestion, _ error) {
 	add := func(q searchlog.Question, shared bool) {
-		if q.Searches > 0 { // the others were only reported, and the inbox has that feedback
+		if q.Searches+q.Partial > 0 { // the others were only reported, and the inbox has that feedback
 			state := reviewStateOf(q.Review)
 			out = append(out, &nodev1.InboxQuestion{Question: unansweredProto(q), State: state, Shared: shared})
 		}

@@ -63,6 +63,9 @@ type Result struct {
 	End         *v1.AnswerEnd
 	FirstSearch *v1.SearchResponse // the only one that analytics have counted
 	Standalone  string             // see [prompts.Plan]
+
+	// LeavesPartOpen means that the answer says that the passages lack a part. End.Partial also reports limits and failures.
+	LeavesPartOpen bool
 }
 
 // Run answers the question. After an error, the result has no End.
@@ -94,7 +97,7 @@ func (j *Job) Run(ctx context.Context) (Result, error) {
 		return result, err
 	}
 
-	result.End = j.check(plan, written)
+	result.End, result.LeavesPartOpen = j.check(plan, written), written.isPartial
 	j.LLM.metrics.Ended(result.End.GetOutcome(), time.Since(began))
 	return result, nil
 }

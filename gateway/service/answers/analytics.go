@@ -101,12 +101,19 @@ func (a *answerStream) recordQuestion(ctx context.Context, result answering.Resu
 		Question:  a.req.GetQuestion(),
 		Anonymous: a.log == v1.AnswerLog_ANSWER_LOG_ANONYMOUS,
 	}
+	question := cmp.Or(result.End.GetStandaloneQuestion(), a.req.GetQuestion())
+	switch {
+	case a.turn.Private: // what an attachment lacks is no gap in the documents
+	case a.isUnanswered(result):
+		record.Unanswered = question
+	case result.LeavesPartOpen:
+		record.PartlyAnswered = question
+		record.OpenPart = answering.OpenPart(question, a.whole.GetStatements())
+	}
+
 	all, ids := askedKnowledgeBases(a.req, result.FirstSearch)
-	if a.isUnanswered(result) && !a.turn.Private { // what an attachment lacks is no gap in the documents
-		record.Unanswered = cmp.Or(result.End.GetStandaloneQuestion(), a.req.GetQuestion())
-		if len(ids) == 0 {
-			ids, record.Shared = all, true
-		}
+	if hasGap := record.GetUnanswered() != "" || record.GetPartlyAnswered() != ""; hasGap && len(ids) == 0 {
+		ids, record.Shared = all, true
 	}
 
 	ctx, cancel := context.WithTimeout(actingAs(context.WithoutCancel(ctx), nil), rpc.DefaultUnaryTime)

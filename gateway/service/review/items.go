@@ -1,6 +1,7 @@
 package review
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -35,6 +36,9 @@ type item struct {
 	complaints []int64           // the revisions of all its feedback, unless that is helpful
 	record     *answerlog.Record // of an entry of the log
 }
+
+// hasGap reports whether the search log has the item's question, because it got no answer or only a partial one.
+func (it *item) hasGap() bool { return it.GetUnansweredCount()+it.GetPartialAnswerCount() > 0 }
 
 // questionID is a hash, because ids appear in URLs.
 func questionID(question string) string {
@@ -101,6 +105,8 @@ func (r *reviewer) groupedItems(ctx context.Context, only string) ([]*item, erro
 			isOnlyShared := u.GetShared() && items[id] == nil
 			it := items.add(id, q.GetQuery(), u.GetState(), q.GetLastTime())
 			it.UnansweredCount += q.GetSearches()
+			it.PartialAnswerCount += q.GetPartialAnswers()
+			it.OpenPart = cmp.Or(it.GetOpenPart(), q.GetOpenPart())
 			it.Confidential = isOnlyShared
 		}
 	}

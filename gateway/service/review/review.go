@@ -112,7 +112,7 @@ func (s Service) UpdateReviewItem(
 	_, err = s.backend.AskKnowledgeBase(ctx, r.knowledgeBase, &nodev1.KnowledgeBaseCall{Operation: feedback}, "")
 
 	// A complaint also lists its query as unanswered.
-	if err == nil && !r.inbox.GetRestricted() && (len(it.complaints) > 0 || it.GetUnansweredCount() > 0) {
+	if err == nil && !r.inbox.GetRestricted() && (len(it.complaints) > 0 || it.hasGap()) {
 		question := &nodev1.KnowledgeBaseCall_ReviewUnanswered{
 			ReviewUnanswered: &nodev1.ReviewUnanswered{Query: it.GetQuestion(), State: req.GetState()},
 		}

@@ -86,6 +86,8 @@ const (
 
 	FeatureRescoringRows
 
+	FeaturePartialAnswers
+
 	FeatureLiveRestore
 
 	featureCount
@@ -191,6 +193,9 @@ var features = [featureCount]struct {
 
 	// The vectors of the rescoring model are stored in rows, like other vectors.
 	FeatureRescoringRows: {FormatNinth, ""},
+
+	// An earlier release would drop their counts whenever it saves the search log.
+	FeaturePartialAnswers: {FormatNinth, "listing the questions that were answered in part"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

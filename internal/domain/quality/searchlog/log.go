@@ -21,6 +21,7 @@ const (
 	Days          = 30
 	MaxQuestions  = 200
 	maxQueryBytes = 512
+	maxPartBytes  = 100
 	retention     = Days * 24 * time.Hour
 )
 
@@ -42,7 +43,13 @@ type Question struct {
 	Reports  int64     `json:"reports,omitempty"` // by feedback
 	Last     time.Time `json:"last"`
 	Review   kb.Review `json:"review,omitempty"`
+
+	// These need [kb.FeaturePartialAnswers].
+	Partial  int64  `json:"partial,omitempty"`   // answers that left a part open, which Searches does not count
+	OpenPart string `json:"open_part,omitempty"` // the latest such part that is known
 }
+
+func (q Question) frequency() int64 { return q.Searches + q.Reports + q.Partial }
 
 // Log holds the search statistics. Its JSON is the stored format.
 type Log struct {
@@ -71,7 +78,13 @@ func (l *Log) Unanswered() []Question {
 
 // IncludeShared adds [Log.Shared] to the other queries.
 func (l *Log) IncludeShared() {
-	l.add(Log{Questions: l.Shared, Queries: l.Shared})
+	l.add(Log{Questions: l.Shared})
+
+	// The frequent queries count each use alike.
+	for key, q := range l.Shared {
+		q.Searches, q.Partial = q.Searches+q.Partial, 0
+		l.Queries = l.Queries.with(key, q)
+	}
 	l.prune()
 }
 
@@ -84,7 +97,7 @@ type tally map[string]Question
 func (t tally) sorted() []Question { return slices.SortedFunc(maps.Values(t), byFrequency) }
 
 func byFrequency(a, b Question) int {
-	return cmp.Or(cmp.Compare(b.Searches+b.Reports, a.Searches+a.Reports), byRecency(a, b))
+	return cmp.Or(cmp.Compare(b.frequency(), a.frequency()), byRecency(a, b))
 }
 
 func byRecency(a, b Question) int {
@@ -110,6 +123,7 @@ func (t tally) with(key string, q Question) tally {
 	}
 	if was, ok := t[key]; ok {
 		q.Query, q.Searches, q.Reports = was.Query, q.Searches+was.Searches, q.Reports+was.Reports
+		q.Partial, q.OpenPart = q.Partial+was.Partial, cmp.Or(q.OpenPart, was.OpenPart)
 		if was.Last.After(q.Last) {
 			q.Last = was.Last
 		}

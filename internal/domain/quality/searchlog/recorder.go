@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -76,24 +78,34 @@ type Asked struct {
 	Unanswered string // the standalone question, if it got no answer
 	Shared     bool   // see [Log.Shared]
 	Anonymous  bool   // with the audit log, its time of day would name the user
+
+	PartlyAnswered string // the standalone question, if its answer left a part open
+	OpenPart       string // in words of that question
 }
 
 // RecordAsked records a question by its outcome.
 func (r *Recorder) RecordAsked(a Asked) {
 	now := r.cfg.Now()
-	add := func(t tally, query string) tally {
-		q := Question{Query: truncateQuery(query), Searches: 1, Last: now}
+	add := func(t tally, q Question) tally {
+		q.Query, q.Last = truncateQuery(q.Query), now
 		if a.Anonymous {
 			q.Last = now.Truncate(24 * time.Hour)
 		}
 		return t.with(kb.QuestionKey(q.Query), q)
 	}
 
+	gap := Question{Query: a.Unanswered, Searches: 1}
+	if a.PartlyAnswered != "" {
+		part := strings.Clone(clip.Bytes(truncateQuery(a.OpenPart), maxPartBytes))
+		gap = Question{Query: a.PartlyAnswered, Partial: 1, OpenPart: part}
+	}
+
 	r.update(func(l *Log) {
 		if a.Shared {
-			l.Shared = add(l.Shared, a.Unanswered)
+			l.Shared = add(l.Shared, gap)
 		} else {
-			l.Queries, l.Questions = add(l.Queries, a.Question), add(l.Questions, a.Unanswered)
+			l.Queries = add(l.Queries, Question{Query: a.Question, Searches: 1})
+			l.Questions = add(l.Questions, gap)
 		}
 		if a.Unanswered != "" {
 			l.count(hourOf(now), Count{Unanswered: 1})

@@ -134,3 +134,30 @@ func BenchmarkSearched(b *testing.B) {
 		})
 	}
 }
+
+func TestAPartialAnswerIsKeptLikeAnUnansweredQuestion_C8(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, start := &fakeTTLStore{}, time.Now()
+		r := recorder(t, s)
+		r.RecordAsked(searchlog.Asked{Question: "Tea and cake?", PartlyAnswered: "Tea and cake?", OpenPart: "cake"})
+		r.RecordAsked(searchlog.Asked{Question: "tea and cake", PartlyAnswered: "tea and cake"})
+		r.RecordAsked(searchlog.Asked{PartlyAnswered: "Pay and leave?", OpenPart: "leave", Shared: true})
+
+		l := storedAfter(t, time.Minute, s)
+		got := l.Unanswered()
+		if len(got) != 1 || got[0].Partial != 2 || got[0].Searches != 0 || got[0].OpenPart != "cake" {
+			t.Errorf("editors get %+v", got)
+		}
+		if count := l.Sum(start, time.Hour); count.Unanswered != 0 {
+			t.Errorf("partial answers count as unanswered: %+v", count)
+		}
+
+		l.IncludeShared()
+		if got, frequent := l.Unanswered(), l.Frequent(); len(got) != 2 || frequent[1].Searches != 1 {
+			t.Errorf("admins get %+v and %+v", got, frequent)
+		}
+		if l := storedAfter(t, (searchlog.Days+1)*24*time.Hour, s); len(l.Questions)+len(l.Shared) > 0 {
+			t.Errorf("after its time: %+v", l)
+		}
+	})
+}

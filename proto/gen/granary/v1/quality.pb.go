@@ -480,8 +480,12 @@ type UnansweredQuestion struct {
 	// let the LLM answer.
 	Searches int64 `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
 	// Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
-	Reports       int64                  `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
-	LastTime      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	Reports  int64                  `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
+	LastTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	// Number of answers that left a part of this question open. `searches` does not count them.
+	PartialAnswers int64 `protobuf:"varint,5,opt,name=partial_answers,json=partialAnswers,proto3" json:"partial_answers,omitempty"`
+	// The words of the question that name what such an answer last left open. Empty if that is not known.
+	OpenPart      string `protobuf:"bytes,6,opt,name=open_part,json=openPart,proto3" json:"open_part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -542,6 +546,20 @@ func (x *UnansweredQuestion) GetLastTime() *timestamppb.Timestamp {
 		return x.LastTime
 	}
 	return nil
+}
+
+func (x *UnansweredQuestion) GetPartialAnswers() int64 {
+	if x != nil {
+		return x.PartialAnswers
+	}
+	return 0
+}
+
+func (x *UnansweredQuestion) GetOpenPart() string {
+	if x != nil {
+		return x.OpenPart
+	}
+	return ""
 }
 
 type ListUnansweredQuestionsRequest struct {
@@ -2364,7 +2382,11 @@ type ReviewItem struct {
 	// In the answer log: how the answer ended.
 	Outcome AnswerOutcome `protobuf:"varint,9,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
 	// Some editors who can read the test questions may not read this question.
-	Confidential  bool `protobuf:"varint,10,opt,name=confidential,proto3" json:"confidential,omitempty"`
+	Confidential bool `protobuf:"varint,10,opt,name=confidential,proto3" json:"confidential,omitempty"`
+	// Number of answers that left a part of the question open. `unanswered_count` does not count them.
+	PartialAnswerCount int64 `protobuf:"varint,11,opt,name=partial_answer_count,json=partialAnswerCount,proto3" json:"partial_answer_count,omitempty"`
+	// The words of the question that name what such an answer last left open. Empty if that is not known.
+	OpenPart      string `protobuf:"bytes,12,opt,name=open_part,json=openPart,proto3" json:"open_part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2467,6 +2489,20 @@ func (x *ReviewItem) GetConfidential() bool {
 		return x.Confidential
 	}
 	return false
+}
+
+func (x *ReviewItem) GetPartialAnswerCount() int64 {
+	if x != nil {
+		return x.PartialAnswerCount
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetOpenPart() string {
+	if x != nil {
+		return x.OpenPart
+	}
+	return ""
 }
 
 // An answer that a user shared, or that the answer log has.
@@ -3186,12 +3222,14 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\n" +
 	"unanswered\x18\x03 \x01(\x03R\n" +
 	"unanswered\x12<\n" +
-	"\fmean_latency\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vmeanLatency\"\x99\x01\n" +
+	"\fmean_latency\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vmeanLatency\"\xdf\x01\n" +
 	"\x12UnansweredQuestion\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bsearches\x18\x02 \x01(\x03R\bsearches\x12\x18\n" +
 	"\areports\x18\x03 \x01(\x03R\areports\x127\n" +
-	"\tlast_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\x85\x01\n" +
+	"\tlast_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12'\n" +
+	"\x0fpartial_answers\x18\x05 \x01(\x03R\x0epartialAnswers\x12\x1b\n" +
+	"\topen_part\x18\x06 \x01(\tR\bopenPart\"\x85\x01\n" +
 	"\x1eListUnansweredQuestionsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"_\n" +
 	"\x1fListUnansweredQuestionsResponse\x12<\n" +
@@ -3312,7 +3350,7 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunH\x00R\x03run\x12\x14\n" +
 	"\x05query\x18\x03 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04textB\x06\n" +
-	"\x04item\"\x91\x03\n" +
+	"\x04item\"\xe0\x03\n" +
 	"\n" +
 	"ReviewItem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -3325,7 +3363,9 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x04user\x18\b \x01(\tR\x04user\x123\n" +
 	"\aoutcome\x18\t \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\"\n" +
 	"\fconfidential\x18\n" +
-	" \x01(\bR\fconfidential\"\xfd\x01\n" +
+	" \x01(\bR\fconfidential\x120\n" +
+	"\x14partial_answer_count\x18\v \x01(\x03R\x12partialAnswerCount\x12\x1b\n" +
+	"\topen_part\x18\f \x01(\tR\bopenPart\"\xfd\x01\n" +
 	"\x0eReviewedAnswer\x12;\n" +
 	"\n" +
 	"statements\x18\x01 \x03(\v2\x1b.granary.v1.AnswerStatementR\n" +

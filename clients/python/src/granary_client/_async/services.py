@@ -529,8 +529,8 @@ class QualityService:
         return await self._connection.call("granary.v1.QualityService/GetAnalytics", request, v1.GetAnalyticsResponse, timeout)
 
     async def list_unanswered_questions(self, request: v1.ListUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.ListUnansweredQuestionsResponse:
-        """Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
-        Returns up to 200, most frequent first.
+        """Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
+        entirely or in part. Returns up to 200, most frequent first.
         """
         return await self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
 

@@ -104,6 +104,10 @@ class UnansweredQuestion(Message):
     # Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
     reports: int = 0
     last_time: datetime.datetime | None = None
+    # Number of answers that left a part of this question open. `searches` does not count them.
+    partial_answers: int = 0
+    # The words of the question that name what such an answer last left open. Empty if that is not known.
+    open_part: str = ""
 
 
 class ListUnansweredQuestionsRequest(Message):
@@ -415,6 +419,10 @@ class ReviewItem(Message):
     outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
     # Some editors who can read the test questions may not read this question.
     confidential: bool = False
+    # Number of answers that left a part of the question open. `unanswered_count` does not count them.
+    partial_answer_count: int = 0
+    # The words of the question that name what such an answer last left open. Empty if that is not known.
+    open_part: str = ""
 
 
 class ReviewedAnswer(Message):

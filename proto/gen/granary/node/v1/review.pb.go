@@ -33,7 +33,11 @@ type RecordQuestion struct {
 	// It went to several knowledge bases, and none contributed.
 	Shared bool `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Keep only the day.
-	Anonymous     bool `protobuf:"varint,4,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	Anonymous bool `protobuf:"varint,4,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	// The question to list as answered in part, or empty. It excludes `unanswered`.
+	PartlyAnswered string `protobuf:"bytes,5,opt,name=partly_answered,json=partlyAnswered,proto3" json:"partly_answered,omitempty"`
+	// The words of `partly_answered` that name what stayed open.
+	OpenPart      string `protobuf:"bytes,6,opt,name=open_part,json=openPart,proto3" json:"open_part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -94,6 +98,20 @@ func (x *RecordQuestion) GetAnonymous() bool {
 		return x.Anonymous
 	}
 	return false
+}
+
+func (x *RecordQuestion) GetPartlyAnswered() string {
+	if x != nil {
+		return x.PartlyAnswered
+	}
+	return ""
+}
+
+func (x *RecordQuestion) GetOpenPart() string {
+	if x != nil {
+		return x.OpenPart
+	}
+	return ""
 }
 
 // Reads what a gateway makes the inbox of.
@@ -460,14 +478,16 @@ var File_granary_node_v1_review_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_review_proto_rawDesc = "" +
 	"\n" +
-	"\x1cgranary/node/v1/review.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\"\x82\x01\n" +
+	"\x1cgranary/node/v1/review.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\"\xc8\x01\n" +
 	"\x0eRecordQuestion\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\tR\bquestion\x12\x1e\n" +
 	"\n" +
 	"unanswered\x18\x02 \x01(\tR\n" +
 	"unanswered\x12\x16\n" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12\x1c\n" +
-	"\tanonymous\x18\x04 \x01(\bR\tanonymous\"W\n" +
+	"\tanonymous\x18\x04 \x01(\bR\tanonymous\x12'\n" +
+	"\x0fpartly_answered\x18\x05 \x01(\tR\x0epartlyAnswered\x12\x1b\n" +
+	"\topen_part\x18\x06 \x01(\tR\bopenPart\"W\n" +
 	"\tReadInbox\x12)\n" +
 	"\x10allow_restricted\x18\x01 \x01(\bR\x0fallowRestricted\x12\x1f\n" +
 	"\vaccess_only\x18\x02 \x01(\bR\n" +

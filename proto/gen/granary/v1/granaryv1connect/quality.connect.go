@@ -228,8 +228,8 @@ var (
 type QualityServiceClient interface {
 	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
-	// Returns up to 200, most frequent first.
+	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
+	// entirely or in part. Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
 	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
@@ -309,8 +309,8 @@ func (s QualityServiceTestAnswersClientStream) Close() error {
 type QualityServiceHandler interface {
 	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
-	// Returns up to 200, most frequent first.
+	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
+	// entirely or in part. Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
 	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)

@@ -41,16 +41,19 @@ function headingOf(recorded?: ReviewedAnswer): string {
   return recorded.feedbackId ? "The answer that the user shared" : "A logged answer to this question";
 }
 
+function whyNotRecorded({ feedbackCount, unansweredCount, partialAnswerCount }: ReviewItem): string {
+  if (feedbackCount === 0 && partialAnswerCount > unansweredCount)
+    return "The answer left a part open. Either no document covers that part, or the search missed the passage.";
+  if (feedbackCount === 0 && unansweredCount > 0)
+    return "No answer was found. Either no document covers the topic, or the search missed the passage.";
+  return "The answer is not available. It was not shared, was deleted, or used a document that you may not read.";
+}
+
 function NotRecorded({ item, standIn: { turn, ask } }: Props): ReactNode {
   const hasLlm = useCaller()?.answersConfigured;
-  const isOnlyUnanswered = item.feedbackCount === 0 && item.unansweredCount > 0;
   return (
     <>
-      <Text>
-        {isOnlyUnanswered
-          ? "No answer was found. Either no document covers the topic, or the search missed the passage."
-          : "The answer is not available. It was not shared, was deleted, or used a document that you may not read."}
-      </Text>
+      <Text>{whyNotRecorded(item)}</Text>
       {item.question && hasLlm && (
         <Button size="xs" w="fit-content" loading={turn?.streaming} onClick={() => ask(item.question)}>
           Ask it yourself to see why

@@ -13,7 +13,7 @@ import { documentPath, useUrlParams } from "../../../ui/urlParams";
 import { Row, Rows, TextLink } from "../parts";
 import { Check } from "./Check";
 import { Diagnosis } from "./Diagnosis";
-import { FeedbackBadge, ItemFacts, titleOf } from "./ItemFacts";
+import { FeedbackBadge, hasGap, ItemFacts, titleOf } from "./ItemFacts";
 import { Repairs } from "./Repairs";
 import { useTrial } from "./trial";
 
@@ -42,7 +42,7 @@ export function Item({ kb, base, id }: { kb: string; base: KnowledgeBase; id: st
               {item.state === ReviewState.DISMISSED && (
                 <Alert color="gray">This question is dismissed. It reopens if it goes wrong again.</Alert>
               )}
-              {item.confidential && item.unansweredCount > 0 && (
+              {item.confidential && hasGap(item) && (
                 <Alert color="gray">
                   This question was put to several knowledge bases, and matched none. Each lists it, only for tenant
                   admins. Dismiss it where it does not belong.
@@ -60,7 +60,8 @@ export function Item({ kb, base, id }: { kb: string; base: KnowledgeBase; id: st
   );
 }
 
-function Actions({ kb, item: { id, state, question, unansweredCount } }: { kb: string; item: ReviewItem }): ReactNode {
+function Actions({ kb, item }: { kb: string; item: ReviewItem }): ReactNode {
+  const { id, state, question } = item;
   const [, change] = useUrlParams();
   const { dialog, open } = useDialog();
   const update = useCallMutation(updateReviewItem, getReviewItem);
@@ -78,7 +79,7 @@ function Actions({ kb, item: { id, state, question, unansweredCount } }: { kb: s
           {isClosed ? "Reopen" : "Dismiss"}
         </Button>
       )}
-      {state === ReviewState.DISMISSED && unansweredCount > 0 && (
+      {state === ReviewState.DISMISSED && hasGap(item) && (
         <Button variant="default" onClick={() => open("delete")}>
           Delete
         </Button>
