@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -190,11 +191,7 @@ func (i *recorder) askEighth() {
 func checkEighth(t *testing.T, s *server, release, fixture string) {
 	checkMember(t, s, release, fixture)
 	s.checkReaders()
-
-	// This server has no OCR service, so the text can only come from the stored results.
-	s.run("acme", "doc", "reprocess", "scans", "scan")
-	s.settle()
-	s.finds("scans", "millstone", scannedText)
+	s.checkScan(fixture)
 
 	if fixture == "archive" {
 		return // an export has no journals, batches, members, conversations or inbox
@@ -205,6 +202,27 @@ func checkEighth(t *testing.T, s *server, release, fixture string) {
 	s.checkEventsOfFormat8()
 	s.checkAttachment()
 	s.checkReviews(readCredentials(t, release, "database").Written)
+}
+
+// checkScan expects the stored results of OCR. They apply only on a server without an engine of its own, because another
+// engine reads the picture again.
+func (s *server) checkScan(fixture string) {
+	_, err := exec.LookPath("tesseract")
+	hasEngine := err == nil
+	if hasEngine && fixture == "archive" {
+		return // the import has read it again
+	}
+
+	archive := s.run("acme", "kb", "export", "scans", "--compression", "none")
+	if !strings.Contains(archive, "OCR service") { // the results name their engine
+		s.t.Error("an export lacks the results of OCR")
+	}
+
+	if !hasEngine {
+		s.run("acme", "doc", "reprocess", "scans", "scan")
+		s.settle()
+	}
+	s.finds("scans", "millstone", scannedText)
 }
 
 // checkReaders checks whom the rules of folders, of sources and of a reused address admit.
