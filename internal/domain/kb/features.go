@@ -87,6 +87,8 @@ const (
 	FeatureRescoringRows
 	FeatureIndexWakeups
 
+	FeaturePartialAnswers
+
 	FeatureLiveRestore
 
 	featureCount
@@ -194,6 +196,9 @@ var features = [featureCount]struct {
 	FeatureRescoringRows: {FormatNinth, ""},
 	// An earlier release would never delete the wake-up row of an outdated index.
 	FeatureIndexWakeups: {FormatNinth, ""},
+
+	// An earlier release would drop their counts whenever it saves the search log.
+	FeaturePartialAnswers: {FormatNinth, "listing the questions that were answered in part"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},
