@@ -15,7 +15,7 @@ type Format struct {
 }
 
 // formatFloors gives, for each format, the schema version that a node must know to read it.
-var formatFloors = map[int]int{1: 1, 2: 14, 3: 17, 4: 29, 5: 31, 6: 32, 7: 34, 8: 38}
+var formatFloors = map[int]int{1: 1, 2: 14, 3: 17, 4: 29, 5: 31, 6: 32, 7: 34, 8: 38, 9: 39}
 
 // formatSettle is how long to wait, after raising the schema floor, for an older node that was
 // already starting to appear.

@@ -37,21 +37,23 @@ func TestH3_AnUpgradedDatabaseKeepsItsFormatForTheRollbackWindow(t *testing.T) {
 	for format, undo := range map[int]string{
 		kb.FormatFirst: `DROP TABLE data_format, shelf, usage_days, usage_users, usage_ended, usage_lives, files, file_uses;
 			UPDATE schema_floor SET version = 1;
-			DELETE FROM schema_version WHERE version_id BETWEEN 13 AND 17 OR version_id IN (29, 31, 32, 34, 38); DELETE FROM schema_sums WHERE version >= 13`,
+			DELETE FROM schema_version WHERE version_id BETWEEN 13 AND 17 OR version_id IN (29, 31, 32, 34, 38, 39); DELETE FROM schema_sums WHERE version >= 13`,
 		// This database was upgraded from the first release a month ago.
 		kb.FormatSecond: `UPDATE data_format SET version = 2, ready = now() - interval '30 days', closed = now() - interval '29 days';
 			UPDATE schema_floor SET version = 14;
-			DELETE FROM schema_version WHERE version_id IN (17, 29, 31, 32, 34, 38); DELETE FROM schema_sums WHERE version IN (17, 29, 31, 32, 34, 38)`,
+			DELETE FROM schema_version WHERE version_id IN (17, 29, 31, 32, 34, 38, 39); DELETE FROM schema_sums WHERE version IN (17, 29, 31, 32, 34, 38, 39)`,
 		kb.FormatThird: `UPDATE data_format SET version = 3; UPDATE schema_floor SET version = 17;
-			DELETE FROM schema_version WHERE version_id IN (29, 31, 32, 34, 38); DELETE FROM schema_sums WHERE version IN (29, 31, 32, 34, 38)`,
+			DELETE FROM schema_version WHERE version_id IN (29, 31, 32, 34, 38, 39); DELETE FROM schema_sums WHERE version IN (29, 31, 32, 34, 38, 39)`,
 		kb.FormatFourth: `UPDATE data_format SET version = 4; UPDATE schema_floor SET version = 29;
-			DELETE FROM schema_version WHERE version_id IN (31, 32, 34, 38); DELETE FROM schema_sums WHERE version IN (31, 32, 34, 38)`,
+			DELETE FROM schema_version WHERE version_id IN (31, 32, 34, 38, 39); DELETE FROM schema_sums WHERE version IN (31, 32, 34, 38, 39)`,
 		kb.FormatFifth: `UPDATE data_format SET version = 5; UPDATE schema_floor SET version = 31;
-			DELETE FROM schema_version WHERE version_id IN (32, 34, 38); DELETE FROM schema_sums WHERE version IN (32, 34, 38)`,
+			DELETE FROM schema_version WHERE version_id IN (32, 34, 38, 39); DELETE FROM schema_sums WHERE version IN (32, 34, 38, 39)`,
 		kb.FormatSixth: `UPDATE data_format SET version = 6; UPDATE schema_floor SET version = 32;
-			DELETE FROM schema_version WHERE version_id IN (34, 38); DELETE FROM schema_sums WHERE version IN (34, 38)`,
+			DELETE FROM schema_version WHERE version_id IN (34, 38, 39); DELETE FROM schema_sums WHERE version IN (34, 38, 39)`,
 		kb.FormatSeventh: `UPDATE data_format SET version = 7; UPDATE schema_floor SET version = 34;
-			DELETE FROM schema_version WHERE version_id = 38; DELETE FROM schema_sums WHERE version = 38`,
+			DELETE FROM schema_version WHERE version_id IN (38, 39); DELETE FROM schema_sums WHERE version IN (38, 39)`,
+		kb.FormatEighth: `UPDATE data_format SET version = 8; UPDATE schema_floor SET version = 38;
+			DELETE FROM schema_version WHERE version_id = 39; DELETE FROM schema_sums WHERE version = 39`,
 	} {
 		t.Run(fmt.Sprint("from format ", format), func(t *testing.T) { checkUpgrade(t, format, undo) })
 	}
