@@ -35,6 +35,10 @@ func TestAPlainRowTellsAMergedCellFromAnEmptyOne_K4(t *testing.T) {
 			head + "Second,Cy,<,Di/Third,Ed,<,Gus/Fourth,Al,<,Jo",
 			headText + "Second | Cy | Cy | Di/Third | Ed | Ed | Gus/Fourth | Al | Al | Jo",
 		},
+		"in the first row": {
+			"Rye,Dark,<,Sour/Oats,Pale,,Mild/Spelt,Gold,Brown,Sweet",
+			"Rye | Dark | Dark | Sour/Oats | Pale | | Mild/Spelt | Gold | Brown | Sweet",
+		},
 		"only for layout": {
 			"Rye,Dark,<,Sour/Oats,Pale,<,Mild/Spelt,Gold,Brown,Sweet",
 			"Rye | Dark | | Sour/Oats | Pale | | Mild/Spelt | Gold | Brown | Sweet",

@@ -27,16 +27,19 @@ type mergedCells struct {
 }
 
 // findLayoutColumns finds the columns that only divide the grid for other rows, as in a form. The head has no text
-// there, and as many rows merge over them as have text in them. The first rows are the head, which may be a header.
+// there, and more rows merge over them than have text in them, or as many if none leaves them empty. The first rows are
+// the head, which may be a header.
 func (m *mergedCells) findLayoutColumns(rows []TableRow, heads int) {
 	type usage struct{ covered, filled int }
 
 	var columns []usage
+	counted := 0
 	for _, row := range rows[:min(len(rows), HeaderScanRows)] {
 		if Filled(row.Cells) <= 1 { // a title covers every column
 			continue
 		}
 
+		counted++
 		columns = append(columns, make([]usage, max(0, len(row.Cells)-len(columns)))...)
 		for i, cell := range row.Cells {
 			if cell == Spanned {
@@ -51,7 +54,9 @@ func (m *mergedCells) findLayoutColumns(rows []TableRow, heads int) {
 	m.isLayout = make([]bool, len(columns))
 	for i, c := range columns {
 		isNamed := slices.ContainsFunc(head, func(r TableRow) bool { return r.text(i) != "" })
-		m.isLayout[i] = c.covered >= max(c.filled, 1) && !isNamed
+		isNeverEmpty := c.covered+c.filled == counted
+		isMostlyCovered := c.covered > c.filled || c.covered == c.filled && isNeverEmpty
+		m.isLayout[i] = c.covered > 0 && isMostlyCovered && !isNamed
 	}
 }
 
