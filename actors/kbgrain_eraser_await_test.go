@@ -95,6 +95,23 @@ func TestAnAdditionAsksForARetryIfTheErasureTakesTooLong_I3(t *testing.T) {
 	})
 }
 
+func TestAFileThatIsAttachedAgainAtOnceHasItsName_L1(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c, file := env.createKB("notes"), env.addFile("walrus.txt", "walrus")
+		_, err := c.attach(file.ID)
+		c.do(err)
+		c.ready(file.ID)
+
+		time.AfterFunc(time.Second, env.faults.stall("DeleteAttempts"))
+		c.do(c.remove(file.ID))
+		added, err := c.attach(file.ID)
+		if err != nil || added.GetDocument().GetDisplayName() != "walrus.txt" {
+			t.Errorf("%v, %v", added, err)
+		}
+	})
+}
+
 func TestAnAdditionDoesNotWaitForTheErasureOfAnotherID_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

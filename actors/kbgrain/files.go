@@ -102,6 +102,17 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 	return m, nil
 }
 
+// withoutResolvedFiles returns a call whose files are looked up again. A document that was there at the first lookup
+// has kept withFiles from filling in the file's name, type and expiry.
+func withoutResolvedFiles(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
+	for _, a := range additionsOf(m) {
+		if id := a.GetSource().GetFile(); id != "" {
+			a.Source = &nodev1.SourceRef{File: id} // m is the copy that withFiles made
+		}
+	}
+	return m
+}
+
 // checkFileExists refuses a source whose file was deleted after it was looked up.
 func (g *kbGrain) checkFileExists(src *nodev1.SourceRef) error {
 	if id := src.GetFile(); id != "" && g.ensureWork().deletedFiles[id] {

@@ -115,7 +115,8 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 			}
 		})
 	case kb.AwaitedErasure(err) != "":
-		g.work.eraser.await(c, err, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) }))
+		// The wait can be long, so the write starts over, with the files and the tenant's state of that time.
+		g.work.eraser.await(c, err, grain.OrReply(c, func() { g.write(c, withoutResolvedFiles(m), decide) }))
 	case err == nil && (len(d.events) > 0 || d.record) && !isValidateOnly(m):
 		if !g.work.switcher.mustWait(d.events, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) })) {
 			g.commitDecision(c, m, d)
