@@ -114,19 +114,49 @@ func TestALateRescoringVectorIsNeverStoredAfterItsErasure_I3(t *testing.T) {
 	}
 }
 
+// upgradeWithoutRescoringRows finishes the upgrade from format 8, whose release wrote no such rows.
+func (env *testEnv) upgradeWithoutRescoringRows(scope storeapi.Scope) {
+	env.opts.format = kb.FormatNinth
+	env.whileStopped(func(fence storeapi.Fence) error {
+		_, err := env.store.DeleteVectors(env.t.Context(), fence, scope, rescorerModel)
+		return err
+	})
+}
+
+func TestAnUpgradeHandsOverTheRescoringVectorsOfIdleIndexes_N9(t *testing.T) {
+	t.Parallel()
+	for form, largeIndex := range storedForms {
+		t.Run(form, func(t *testing.T) {
+			opts := envOptions{rescorer: true, largeIndex: largeIndex, format: kb.FormatEighth, indexBytes: 1 << 30}
+			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
+				scope := c.scope()
+				env.createKB("empty")
+				env.upgradeWithoutRescoringRows(scope)
+
+				env.grains.HandOverRescoringVectors(t.Context())
+				time.Sleep(time.Second)
+				rows, loaded := countRescoringRows(t, env.store, scope), env.grains.Stats().Indexes.Indexes
+				if rows != 48 || loaded > 0 || env.faults.count("second") > 0 {
+					t.Errorf("%d rows, %d indexes in memory, %d passages", rows, loaded, env.faults.count("second"))
+				}
+
+				env.restart()
+				if env.grains.HandOverRescoringVectors(t.Context()); env.faults.count("LoadIndex") > 0 {
+					t.Error("the next start loaded the index again")
+				}
+			})
+		})
+	}
+}
+
 func TestAnIndexOfFormatEightHandsItsRescoringVectorsOverOnce_N9(t *testing.T) {
 	t.Parallel()
 	for form, largeIndex := range storedForms {
 		t.Run(form, func(t *testing.T) {
 			opts := envOptions{rescorer: true, largeIndex: largeIndex, format: kb.FormatEighth}
 			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
-				// That release wrote no rows.
 				scope := c.scope()
-				env.opts.format = kb.FormatNinth
-				env.whileStopped(func(fence storeapi.Fence) error {
-					_, err := env.store.DeleteVectors(t.Context(), fence, scope, rescorerModel)
-					return err
-				})
+				env.upgradeWithoutRescoringRows(scope)
 
 				c.removeNotes(30)
 				c.found("note")

@@ -232,6 +232,15 @@ func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 
+	if slices.Contains(keys, kbindex.WakeHandOver) {
+		reply := wire.DoneReply()
+		if err := g.ensureWork().index.HandOverRescoringVectors(); err != nil {
+			reply = wire.ErrorReply(err)
+		}
+		c.Reply(reply, nil)
+		return
+	}
+
 	// The waker names only one row of a grain, so that of the index may stand for that of pending work too.
 	index := slices.Contains(keys, kbindex.WakeCheckpoint)
 	g.Tell(&wakeMsg{

@@ -89,21 +89,21 @@ func (b *backfill) finish() {
 }
 
 func (b *backfill) run(ctx context.Context, engine *search.Index) {
-	if grain.Sleep(ctx, backfillDelay) != nil {
-		return
-	}
-	view := engine.View()
-	if view.HasLegacyTerms() {
+	if engine.View().HasLegacyTerms() {
 		return // the renewal starts a new pass
 	}
 
 	if b.handsOver {
-		if err := b.handOver(ctx, view); err != nil {
+		if err := b.handOver(ctx, engine.View()); err != nil {
 			b.fail(ctx, "failed to store the rescoring vectors of an earlier release", "error", err)
 			return
 		}
 	}
 
+	if grain.Sleep(ctx, backfillDelay) != nil {
+		return
+	}
+	view := engine.View()
 	for d := range b.ix.Docs.View().Where(b.ix.isRescorable) {
 		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) ||
 			!b.ix.isCurrent(d) {

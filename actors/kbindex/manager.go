@@ -84,6 +84,7 @@ type Manager struct {
 	snapshots snapshotState
 	erasures  erasureState
 	backlog   saveBacklog
+	handOver  handOverRequest
 
 	rescoringVersion int64
 }

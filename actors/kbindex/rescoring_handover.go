@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/fair"
@@ -13,12 +14,55 @@ import (
 
 // Before format 9, rescoring vectors were stored only in the index. The first backfill of such an index gives them rows.
 
+// WakeHandOver is the key of the wake call that asks for [Manager.HandOverRescoringVectors].
+const WakeHandOver = "rescoring"
+
 const (
 	// rescoringRowsMark ends the [search.ShardLabel.Generation] of a shard with [index.hasRescoringRows].
 	rescoringRowsMark = " rescoring rows"
 	// handOverChunks is how many chunks are handed over at a time.
 	handOverChunks = 512
 )
+
+// handOverRequest tracks the calls of [Manager.HandOverRescoringVectors].
+type handOverRequest struct {
+	hasLoaded bool  // the index was loaded for them
+	loadErr   error // for the next call
+}
+
+// HandOverRescoringVectors starts the hand-over without waiting for a search, and loads the index if necessary. Until
+// it is complete, the error has [apierror.ReasonBusy].
+func (m *Manager) HandOverRescoringVectors() error {
+	k, request := m.host.State(), &m.handOver
+	if k.Exists() != nil || k.Documents.Chunks() == 0 {
+		return nil
+	}
+	if m.servingModel().Rescorer == nil || k.Generations.Serving().Vectors != "" {
+		return nil
+	}
+
+	switch ix := m.serving; {
+	case request.loadErr != nil:
+		defer func() { request.loadErr = nil }()
+		return request.loadErr
+	case ix == nil:
+		request.hasLoaded = true
+		m.WhenReady(func(err error) { request.loadErr = err })
+	case !ix.ready || m.Saving():
+	case ix.hasRescoringRows:
+		// Otherwise the indexes of all idle knowledge bases would crowd out those that are searched.
+		if request.hasLoaded {
+			request.hasLoaded = false
+			m.evict(ix.engine)
+		}
+		return nil
+	case ix.backfill.failed.Swap(false):
+		return unavailableError("the rescoring vectors")
+	case !ix.backfill.running:
+		m.startBackfill()
+	}
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "the hand-over is in progress")
+}
 
 // needsHandOver reports whether a ready index may have rescoring vectors without rows. The hand-over waits until the
 // upgrade is finished, because a node of the previous release could add more.

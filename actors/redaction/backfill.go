@@ -3,15 +3,10 @@ package redaction
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/client/backoff"
-	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -22,21 +17,7 @@ import (
 // its journal. Only the owner can write those. It replies once the snapshot is stored.
 const WakeBackfill = "redaction"
 
-const (
-	// The progress belongs to no tenant. A backup of an earlier release lacks it, so its restore is redacted too.
-	progressTenant = storeapi.StoreKeys
-	progressKey    = "redaction"
-	progressTTL    = 10 * 365 * 24 * time.Hour
-
-	ownersPage = 100
-
-	upgradePoll = 2 * time.Second
-	// upgradeSettle lets all nodes learn that the upgrade is finished. Until then, they erase without redacting.
-	upgradeSettle = 30 * time.Second
-	// takeoverPoll is how often the other nodes look whether the backfill has become theirs.
-	takeoverPoll    = 30 * time.Second
-	snapshotTimeout = 5 * time.Minute
-)
+const snapshotTimeout = 5 * time.Minute
 
 // Backfill redacts what was erased by earlier releases, or while an upgrade could still be rolled back. It reads each
 // journal of the store once.
@@ -47,76 +28,35 @@ type Backfill struct {
 	Progress  storeapi.TTLStore
 }
 
-// progress is the stored position of a backfill.
-type progress struct {
-	After storeapi.Identity `json:"after,omitzero"`
-	Done  bool              `json:"done,omitempty"`
-}
-
 // Run returns when some node has finished the backfill, or when ctx ends.
 func (b Backfill) Run(ctx context.Context) {
-	var delay time.Duration
-	for !b.Core.Allows(kb.FeatureRedaction) {
-		if ctxtime.Sleep(ctx, upgradePoll) != nil {
-			return
-		}
-		delay = upgradeSettle
-	}
+	redacted := make(map[storeapi.Identity]int)
 
-	retry := backoff.Exponential{Initial: 5 * time.Second, Max: time.Hour}
-	for failures := 0; ctxtime.Sleep(ctx, delay) == nil; {
-		switch done, err := b.resume(ctx); {
-		case done || ctx.Err() != nil:
-			return
-		case err != nil:
-			b.Core.Logger.Warn("failed to redact earlier erasures; will retry", "error", err)
-			delay = retry.Delay(failures)
-			failures++
-		default:
-			delay = takeoverPoll
-		}
-	}
-}
+	grain.UpgradePass{
+		Core:      b.Core,
+		Directory: b.Directory,
+		Progress:  b.Progress,
+		Key:       "redaction",
+		Feature:   kb.FeatureRedaction,
+		Failure:   "failed to redact earlier erasures; will retry",
 
-// resume continues the backfill if it is this node's. Two nodes that both think so only waste time.
-func (b Backfill) resume(ctx context.Context) (done bool, err error) {
-	at, err := b.loadProgress(ctx)
-	placedLike := storeapi.Identity{Kind: grain.KindTenant, Tenant: progressTenant, ID: progressTenant}
-	_, isOurs := b.Core.Owner.Claim(placedLike)
-	if err != nil || at.Done || !isOurs {
-		return at.Done, err
-	}
-
-	// A grain that fails must not keep the others waiting, but the stored position stays before it.
-	var failure error
-	var redacted int
-	for !at.Done {
-		owners, err := b.Directory.Owners(ctx, storeapi.OwnerQuery{After: at.After, Limit: ownersPage})
-		if err != nil {
-			return false, err
-		}
-
-		for _, owner := range owners {
+		Visit: func(ctx context.Context, owner storeapi.Owner) error {
 			n, err := b.redactGrain(ctx, owner)
-			if err != nil && failure == nil {
-				failure = fmt.Errorf("%s: %w", owner.Identity, err)
+			if n > 0 {
+				redacted[owner.Identity] = n // a retry visits it again
 			}
-			redacted += n
-			at.After = owner.Identity
-		}
-
-		if len(owners) < ownersPage {
-			at = progress{Done: true}
-		}
-		if failure == nil {
-			failure = b.saveProgress(ctx, at)
-		}
-	}
-
-	if failure == nil && redacted > 0 {
-		b.Core.Logger.Info("redacted earlier erasures", "erasures", redacted)
-	}
-	return failure == nil, failure
+			return err
+		},
+		Finish: func() {
+			var all int
+			for _, n := range redacted {
+				all += n
+			}
+			if all > 0 {
+				b.Core.Logger.Info("redacted earlier erasures", "erasures", all)
+			}
+		},
+	}.Run(ctx)
 }
 
 // redactGrain returns the number of erased documents or files in a grain's journal.
@@ -152,23 +92,4 @@ func (b Backfill) wake(ctx context.Context, id storeapi.Identity) error {
 	})
 	reply, _ := m.(*nodev1.KnowledgeBaseReply)
 	return cmp.Or(err, wire.ErrorOf(reply.GetError()))
-}
-
-func (b Backfill) loadProgress(ctx context.Context) (at progress, err error) {
-	data, err := b.Progress.GetEntry(ctx, progressTenant, progressKey)
-	if errors.Is(err, storeapi.ErrNotFound) {
-		return progress{}, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &at)
-	}
-	return at, err
-}
-
-func (b Backfill) saveProgress(ctx context.Context, at progress) error {
-	data, err := json.Marshal(at)
-	if err != nil {
-		return err
-	}
-	return b.Progress.PutEntry(ctx, progressTenant, progressKey, data, progressTTL)
 }

@@ -53,6 +53,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.spawn("format", n.clusterOps.FollowUpgrade)
 	if n.cfg.hasRole(clusterops.RoleHost) {
 		n.spawn("redaction backfill", n.grains.BackfillRedactions)
+		n.spawn("rescoring hand-over", n.grains.HandOverRescoringVectors)
 	}
 	n.startCheckpoints()
 	n.startMeters()
