@@ -156,6 +156,26 @@ func TestDeletionsShareOneRewriteOfTheStoredIndex_N9_P17(t *testing.T) {
 	})
 }
 
+func TestABurstOfDeletionsSharesTheRewritesOfShards_N9_P17(t *testing.T) {
+	t.Parallel()
+	withStoredNotes(t, envOptions{largeIndex: 48}, func(t *testing.T, env *testEnv, c *client) {
+		env.faults.on("DeleteAttempts", func(_ op, do func() error) error {
+			time.Sleep(20 * time.Millisecond)
+			return do()
+		})
+		for _, i := range everySecondNote() {
+			c.removeNotes(i)
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		time.Sleep(time.Minute)
+		if rewrites, shards := env.faults.count("ChangeIndexShards"), len(env.shardHeads()); rewrites != shards {
+			t.Errorf("%d shards were rewritten %d times", shards, rewrites)
+		}
+		env.wantLoadWithoutRows(c, everySecondNote()...)
+	})
+}
+
 func TestATrickleOfDeletionsIsCollectedUnlessAWriteWaits_N9(t *testing.T) {
 	t.Parallel()
 	withStoredNotes(t, envOptions{}, func(t *testing.T, env *testEnv, c *client) {

@@ -29,6 +29,10 @@ const (
 	maxRedactAhead = 8192
 	// snapshotPoll is the interval between checks whether an index snapshot has been saved.
 	snapshotPoll = 100 * time.Millisecond
+	// Deletions that come within burstGap of each other share a rewrite of the stored index, which waits up to
+	// maxBurstWait for the last one.
+	burstGap     = 100 * time.Millisecond
+	maxBurstWait = 3 * time.Second
 )
 
 // eraser erases deleted documents and deleted knowledge bases, and signs the erasure receipts. Each erasure has
@@ -52,6 +56,9 @@ type eraser struct {
 	erasing       bool       // a batch of documents is in progress
 	awaited       int        // writes that wait for an erasure
 	droppedChunks int64      // that were in the index when the knowledge base was deleted
+
+	batchBegan   time.Time
+	lastDeletion time.Time
 }
 
 // deletion is a document that waits to be erased.
@@ -70,6 +77,7 @@ func (e *eraser) eraseDeleted(id string, before *kb.Document) {
 		cached = int64(before.Live.Chunks)
 	}
 	e.queue = append(e.queue, deletion{id: id, created: before.CreatedSeq, cached: cached})
+	e.lastDeletion = time.Now()
 	e.startBatch()
 }
 
@@ -86,7 +94,7 @@ func (e *eraser) requeue(docs []*kb.Document) {
 
 func (e *eraser) startBatch() {
 	if !e.erasing && len(e.queue)+len(e.counted) > 0 {
-		e.erasing = true
+		e.erasing, e.batchBegan = true, time.Now()
 		e.takeBatch()
 	}
 }
@@ -262,7 +270,7 @@ func (e *eraser) unindexBatch(batch []deletion) {
 	}
 
 	// A save that began before a deletion may be about to store its document.
-	if e.awaited == 0 && e.index.IsPacingErasures() || e.index.InterruptSave() {
+	if e.waitsForMore() || e.index.InterruptSave() {
 		e.tasks.after(snapshotPoll, retry)
 		return
 	}
@@ -283,6 +291,13 @@ func (e *eraser) unindexBatch(batch []deletion) {
 			e.purgeBatch(batch)
 		})
 	})
+}
+
+// waitsForMore reports whether the rewrite of the stored index should wait for further deletions.
+func (e *eraser) waitsForMore() bool {
+	// A single deletion has no later one in the queue, so it is not delayed.
+	isBurst := len(e.queue) > 0 && time.Since(e.lastDeletion) < burstGap && time.Since(e.batchBegan) < maxBurstWait
+	return e.awaited == 0 && (isBurst && e.index.IsCostlyToRewrite() || e.index.IsPacingErasures())
 }
 
 // purgeBatch removes the bytes that the store still has of a batch's sources, and of replaced indexes.

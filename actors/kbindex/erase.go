@@ -49,6 +49,12 @@ func (m *Manager) Forget(d *kb.Document) { delete(m.erasures.done, d.CreatedSeq)
 // IsPacingErasures reports whether the next erasure should wait, unless somebody waits for it.
 func (m *Manager) IsPacingErasures() bool { return time.Now().Before(m.erasures.nextStart) }
 
+// IsCostlyToRewrite reports whether a rewrite is worth a short wait for more documents. By default, that is from 1,024
+// chunks on.
+func (m *Manager) IsCostlyToRewrite() bool {
+	return m.host.State().Documents.Chunks() >= int64(m.cfg.largeIndex()/staleShare)
+}
+
 // erasure is one call of [Manager.Erase]. Its methods run on the mailbox.
 type erasure struct {
 	m    *Manager

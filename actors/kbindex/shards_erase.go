@@ -116,7 +116,6 @@ func (e *shardEraser) rewrite(ctx context.Context, s storedShard, ids []string) 
 	if err != nil {
 		return err
 	}
-	defer e.memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
 
 	pages, found := shard.PagesOf(ids)
 	switch {
@@ -153,6 +152,8 @@ func (e *shardEraser) rewrite(ctx context.Context, s storedShard, ids []string) 
 
 // rebuild stores a shard under new names, a page at a time, and switches to it with the commit of its head.
 func (e *shardEraser) rebuild(ctx context.Context, old storedShard, shard *search.Shard) error {
+	defer e.memory.AddGarbage(int64(old.chunks) * buildBytesPerChunk)
+
 	next := old
 	next.build = rand.Uint64()
 	if err := e.store.putPages(ctx, next, shard); err != nil {
