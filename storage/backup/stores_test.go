@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -120,6 +121,47 @@ func TestO1_EveryTableAndColumnIsBackedUpOrLeftOutOnPurpose(t *testing.T) {
 	)
 	expectCovered(t, ofShared, "pgx", url,
 		`SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = current_schema()`)
+}
+
+func TestO1_BackupsOmitShardsAndBlocks(t *testing.T) {
+	lite, err := embedded.Open(t.Context(), embedded.Config{Dir: t.TempDir()})
+	check(t, err)
+	defer lite.Close()
+	shared, err := postgres.Open(t.Context(), postgres.Config{URL: postgres.Secret(pg.EmptyDatabase(t))})
+	check(t, err)
+	defer shared.Close()
+
+	type store interface {
+		storeapi.Store
+		Backup(context.Context, *backup.Writer) error
+	}
+	for _, s := range []store{lite, shared} {
+		id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}
+		f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
+		check(t, err)
+		check(t, s.SaveIndex(t.Context(), f, []byte("the whole index")))
+		check(t, s.ChangeIndexShards(t.Context(), f, storeapi.ShardChange{
+			Put:       map[string][]byte{"1": []byte("a shard")},
+			PutBlocks: map[string][]byte{"1.0": []byte("a block")},
+		}))
+
+		var file bytes.Buffer
+		w, err := backup.NewWriter(&file, backup.Header{})
+		check(t, err)
+		check(t, s.Backup(t.Context(), w), w.Close(nil))
+
+		r, err := backup.NewReader(&file)
+		check(t, err)
+		rows := 0
+		for r.NextTable() {
+			for r.Table().Name == "indexes" && r.Next() {
+				rows++
+			}
+		}
+		if check(t, r.Err()); rows != 1 {
+			t.Errorf("%T: the backup has %d rows of indexes, want only the whole index", s, rows)
+		}
+	}
 }
 
 // hookedWriter calls a function before the first write of rows, when the snapshot has begun.

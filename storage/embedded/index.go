@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
+	"granary.dev/granary/storage/internal/indexblock"
 )
 
 const (
@@ -198,54 +199,68 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	}), nil
 }
 
+// listShards ends its scan before the blocks, of which there may be 100,000.
+const listShards = `
+	SELECT id FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id < '` + indexblock.Mark + `' ORDER BY id`
+
 // IndexShards implements storeapi.Store.
 func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string, error) {
-	return s.shardNames(ctx, "indexes", id)
+	return s.shardNames(ctx, listShards, id)
 }
 
-func (s *Store) shardNames(ctx context.Context, table string, id storeapi.Identity) (names []string, err error) {
-	err = s.read.eachByKey(
-		ctx,
-		`SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`,
-		[]any{id.Tenant, id.Shard("").Kind},
-		func(rows *sql.Rows) error {
-			names = append(names, "")
-			return classify(rows.Scan(&names[len(names)-1]))
-		},
-	)
+// shardNames runs a query for names, with the tenant and the kind of the grain's shards as its parameters.
+func (s *Store) shardNames(ctx context.Context, query string, id storeapi.Identity) (names []string, err error) {
+	err = s.read.eachByKey(ctx, query, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
+		names = append(names, "")
+		return classify(rows.Scan(&names[len(names)-1]))
+	})
 	return names, err
 }
 
 // ChangeIndexShards implements storeapi.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
-	if err := s.checkFreeSpace(); err != nil && len(c.Put) > 0 {
+	if err := indexblock.Check(c); err != nil {
 		return err
 	}
-	id, cost := f.Identity.Shard(""), stepCost*len(c.Remove)
-	for _, data := range c.Put {
-		cost += 256 + len(data)
-	}
-	return s.write(ctx, id.Tenant, cost, func(t *txn) error {
-		err := checkFence(t, f)
-		for _, name := range c.Replaced() {
-			if err == nil {
-				err = t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
-					id.Tenant, id.Kind, name)
-			}
-		}
-		for name, data := range c.Put {
-			if err == nil {
-				err = t.exec(
-					`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
-					id.Tenant,
-					id.Kind,
-					name,
-					s.newGen(),
-					int64(s.codec.Sum(data)),
-					blob(data),
-				)
-			}
-		}
+	if err := s.checkFreeSpace(); err != nil && len(c.Put)+len(c.PutBlocks) > 0 {
 		return err
+	}
+
+	cost := stepCost * (len(c.Remove) + len(c.RemoveBlocks))
+	for _, values := range []map[string][]byte{c.Put, c.PutBlocks} {
+		for _, data := range values {
+			cost += 256 + len(data)
+		}
+	}
+
+	shards := f.Identity.Shard("")
+	return s.write(ctx, shards.Tenant, cost, func(t *txn) error {
+		if err := checkFence(t, f); err != nil {
+			return err
+		}
+		if err := s.changeShardValues(t, shards, c); err != nil {
+			return err
+		}
+		return s.changeBlocks(t, shards, c)
 	})
+}
+
+// changeShardValues applies the part of a change that does not concern blocks.
+func (s *Store) changeShardValues(t *txn, shards storeapi.Identity, c storeapi.ShardChange) error {
+	for _, name := range c.Replaced() {
+		err := t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
+			shards.Tenant, shards.Kind, name)
+		if err != nil {
+			return err
+		}
+	}
+
+	for name, data := range c.Put {
+		err := t.exec(`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
+			shards.Tenant, shards.Kind, name, s.newGen(), int64(s.codec.Sum(data)), blob(data))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -182,3 +182,21 @@ func TestEndOfTheReserveIsOnlyForDeletions(t *testing.T) {
 		}
 	})
 }
+
+func TestFullDiskAllowsDeletingIndexBlocks(t *testing.T) {
+	storagetest.OnSmallDisk(t, 64<<20, func(dir string) {
+		s := openAt(t, filepath.Join(dir, "data"), nil)
+		f := acquireFence(t, s)
+		put := storeapi.ShardChange{PutBlocks: storagetest.Blocks("1.", 700, 8<<10)}
+		check(t, s.ChangeIndexShards(t.Context(), f, put))
+		storagetest.Fill(t, dir, "filler")
+
+		if err := s.ChangeIndexShards(t.Context(), f, put); !errors.Is(err, storeapi.ErrFull) {
+			t.Errorf("more blocks: %v", err)
+		}
+		check(t, s.DeleteIndexBlocks(t.Context(), f, "1."))
+		if rows, err := s.SealedIndexes(t.Context(), f.Identity.Tenant, nil, 1); err != nil || len(rows) != 0 {
+			t.Errorf("blocks are left: %v", err)
+		}
+	})
+}

@@ -96,5 +96,5 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 
 // SnapshotParts implements storeapi.Store.
 func (s *Store) SnapshotParts(ctx context.Context, id storeapi.Identity) ([]string, error) {
-	return s.shardNames(ctx, "snapshots", id)
+	return s.shardNames(ctx, `SELECT id FROM snapshots WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, id)
 }

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
+	"granary.dev/granary/storage/internal/indexblock"
 )
 
 const (
@@ -201,45 +202,68 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	return s.codec.Open(p), nil
 }
 
-// IndexShards implements storeapi.Store.
+// IndexShards implements storeapi.Store. Its scan ends before the blocks, of which there may be 100,000.
 func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string, error) {
 	return collect(
 		ctx,
 		s.bulk.forTenant(id.Tenant),
-		`SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 ORDER BY id`,
-		[]any{id.Tenant, id.Shard("").Kind},
+		`SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 AND id < $3 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind, indexblock.Mark},
 		pgx.RowTo[string],
 	)
 }
 
-// ChangeIndexShards implements storeapi.Store. It checks the fence last, so that commits wait for the owner row only briefly.
+// ChangeIndexShards implements storeapi.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
-	id := f.Identity.Shard("")
-	return s.bulk.forTenant(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-		for _, name := range c.Replaced() {
-			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
-				id.Tenant, id.Kind, name); err != nil {
-				return err
-			}
+	if err := indexblock.Check(c); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+
+	shards := f.Identity.Shard("")
+	return s.bulk.forTenant(shards.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+		if err := s.changeShardValues(ctx, tx, shards, c); err != nil {
+			return err
 		}
-		for name, data := range c.Put {
-			_, err := tx.Exec(
-				ctx,
-				`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
-				id.Tenant,
-				id.Kind,
-				name,
-				int64(s.codec.Sum(data)),
-				blob(data),
-			)
-			if err != nil {
-				return err
-			}
+		if err := s.changeBlocks(ctx, tx, shards, c); err != nil {
+			return err
 		}
-		tag, err := tx.Exec(ctx, lockOwnerRow, fenceArgs(f)...)
-		if err == nil && tag.RowsAffected() == 0 {
-			err = fenced(f)
-		}
-		return err
+		return holdFence(ctx, tx, f)
 	})
+}
+
+// changeShardValues applies the part of a change that does not concern blocks.
+func (s *Store) changeShardValues(
+	ctx context.Context,
+	tx querier,
+	shards storeapi.Identity,
+	c storeapi.ShardChange,
+) error {
+	for _, name := range c.Replaced() {
+		_, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+			shards.Tenant, shards.Kind, name)
+		if err != nil {
+			return err
+		}
+	}
+
+	for name, data := range c.Put {
+		_, err := tx.Exec(ctx, `
+			INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data)
+			VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
+			shards.Tenant, shards.Kind, name, int64(s.codec.Sum(data)), blob(data))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdFence fails unless f is the current fence, and locks the owner row until the transaction ends. It should be the
+// last statement, so that commits wait for that row only briefly.
+func holdFence(ctx context.Context, tx querier, f storeapi.Fence) error {
+	tag, err := tx.Exec(ctx, lockOwnerRow, fenceArgs(f)...)
+	if err == nil && tag.RowsAffected() == 0 {
+		err = fenced(f)
+	}
+	return err
 }

@@ -88,11 +88,16 @@ func (k *keys) seal(plain, aad []byte, flags byte) ([]byte, error) {
 
 // open reverses seal.
 func (k *keys) open(b, aad []byte) ([]byte, error) {
-	if len(b) < headLen || b[0] != codec.SealedMark || b[1]&formatMask != formatOne {
+	if !hasHeader(b) {
 		return nil, errUnsealed
 	}
 	aad[0] = b[1]
 	return k.openBody(b[headLen:], aad)
+}
+
+// hasHeader reports whether b starts like a sealed value.
+func hasHeader(b []byte) bool {
+	return len(b) >= headLen && b[0] == codec.SealedMark && b[1]&formatMask == formatOne
 }
 
 // openBody decrypts Tink's ciphertext, the part of a value after the header.

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
+	"granary.dev/granary/storage/internal/indexblock"
 )
 
 // A sealed index is a header (mark, format, random ID, plaintext size) followed by frames. The header is part
@@ -45,6 +46,15 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, src io.Read
 
 // ChangeIndexShards implements storeapi.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
+	// The underlying store could not tell that an encrypted block is empty.
+	if err := indexblock.Check(c); err != nil {
+		return err
+	}
+	blocks, err := s.sealIndexBlocks(ctx, f.Identity, c.PutBlocks)
+	if err != nil {
+		return err
+	}
+
 	sealed := make(map[string][]byte, len(c.Put))
 	for name, data := range c.Put {
 		var flags byte
@@ -62,7 +72,9 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 			return err
 		}
 	}
-	return s.Inner.ChangeIndexShards(ctx, f, storeapi.ShardChange{Remove: c.Remove, Put: sealed})
+
+	c.Put, c.PutBlocks = sealed, blocks
+	return s.Inner.ChangeIndexShards(ctx, f, c)
 }
 
 func (s *Store) sealIndex(

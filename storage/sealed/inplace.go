@@ -9,12 +9,21 @@ import (
 	"github.com/tink-crypto/tink-go/v2/insecuresecretdataaccess"
 )
 
-// inPlaceOpener decrypts the frames of one stream in place. Tink allocates a new buffer for each frame, which
+// inPlaceOpener decrypts the frames of a stream, or a batch of blocks, in place. Tink allocates a buffer for each, which
 // for a large index costs as much as the decryption. Tink's layout is prefix, nonce, ciphertext and tag.
 type inPlaceOpener struct {
 	source *keys
 	id     uint32
 	gcm    cipher.AEAD // the cipher of key id; nil falls back to Tink
+}
+
+// open is [keys.open]. It overwrites b, unless its key is unknown.
+func (p *inPlaceOpener) open(k *keys, b, aad []byte) ([]byte, error) {
+	if !hasHeader(b) {
+		return nil, errUnsealed
+	}
+	aad[0] = b[1]
+	return p.openBody(k, b[headLen:], aad)
 }
 
 // openBody is [keys.openBody]. It overwrites body, unless its key is unknown.

@@ -78,6 +78,11 @@ func indexTests() []testCase {
 	return []testCase{
 		{"IndexComesBackAsItWas", indexRoundTrip},
 		{"N5_I3_ShardsAreFencedReplacedAndErased", indexShards},
+		{"BlocksComeBackInTheOrderAskedFor", blocksRoundTrip},
+		{"N5_BlocksChangeWithTheirShardsUnderTheFence", blocksChange},
+		{"N5_BlocksAreDeletedByPrefix", blocksDeleted},
+		{"I3_BlocksAreErasedWithTheirGrain", blocksErased},
+		{"InvalidShardChangesAreRejected", invalidShardChanges},
 		{"N5_I3_PartsGoWithTheSnapshotThatObsoletesThem", snapshotParts},
 		{"LargeIndexIsReplacedAsAWhole", largeIndexReplaced},
 	}

@@ -68,10 +68,15 @@ func (i Identity) Shard(name string) Identity {
 	return Identity{Kind: i.Kind + "/" + i.ID, Tenant: i.Tenant, ID: name}
 }
 
-// ShardChange removes and stores the values that the shards of an index consist of.
+// ShardChange removes and stores the values that the shards of an index consist of, and their blocks.
+// Blocks are small values that searches read in batches. They have their own names, which are printable ASCII.
+// The name of a shard's value starts with an ASCII character before "~".
 type ShardChange struct {
 	Remove []string
 	Put    map[string][]byte // by name; replaces a value of that name
+
+	RemoveBlocks []string          // prefixes of block names; applied before PutBlocks
+	PutBlocks    map[string][]byte // by block name; replaces a block of that name; a block is never empty
 }
 
 // Replaced returns the names whose stored values the change deletes.
@@ -281,10 +286,19 @@ type Store interface {
 	// none. If the index is damaged or replaced during the read, the reader fails with ErrCorrupt,
 	// at the latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
-	// IndexShards lists the values that the shards of the grain's index consist of, by name. Backups omit shards.
+	// IndexShards lists the values that the shards of the grain's index consist of, by name. It does not list
+	// blocks. Backups omit shards and blocks.
 	IndexShards(ctx context.Context, id Identity) ([]string, error)
 	// ChangeIndexShards applies a change atomically, under the fence.
 	ChangeIndexShards(ctx context.Context, f Fence, c ShardChange) error
+	// ReadIndexBlocks returns blocks of the grain's index in the order of names, and nil for one that does not
+	// exist. All are read from one database snapshot. A damaged block fails the call with ErrCorrupt. The caller
+	// owns the slices. Each is its own allocation with little spare capacity, and may start at any alignment.
+	ReadIndexBlocks(ctx context.Context, id Identity, names []string) ([][]byte, error)
+	// DeleteIndexBlocks deletes the blocks whose names start with prefix, under the fence. It deletes about 2 MB
+	// in each commit, so that other writes need not wait, and a failure may leave some of the blocks. It works
+	// on a full disk.
+	DeleteIndexBlocks(ctx context.Context, f Fence, prefix string) error
 	// PurgeDeleted removes the remaining bytes of the grain's deleted blobs and replaced indexes, and
 	// of the tenant's deleted blobs that no grain claimed. It completes interrupted deletions. Open
 	// readers of those blobs, on any node, fail with ErrNotFound after what they have buffered.

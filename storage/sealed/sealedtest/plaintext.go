@@ -1,13 +1,16 @@
 package sealedtest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/indexblock"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -92,7 +95,7 @@ func (d *dump) addResponses(ctx context.Context) {
 	}
 }
 
-// addStreams adds the blobs, indexes and shards.
+// addStreams adds the blobs, indexes, shards and blocks.
 func (d *dump) addStreams(ctx context.Context) {
 	read := func(kind string, body io.ReadCloser, err error) {
 		var data []byte
@@ -113,6 +116,13 @@ func (d *dump) addStreams(ctx context.Context) {
 	indexes, err := d.store.SealedIndexes(ctx, d.tenant, nil, allRows)
 	d.add("indexes", nil, err)
 	for _, row := range indexes {
+		kind, id, isOfShards := strings.Cut(row.At[0], "/")
+		if name, isBlock := indexblock.Name(row.At[1]); isOfShards && isBlock {
+			blocks, err := d.store.ReadIndexBlocks(ctx, d.identity([]string{kind, id}), []string{name})
+			d.add("indexes", bytes.Join(blocks, nil), err)
+			continue
+		}
+
 		body, err := d.store.OpenIndex(ctx, d.identity(row.At))
 		read("indexes", body, err)
 	}
