@@ -36,7 +36,7 @@ func (env *testEnv) whileStopped(change func(storeapi.Fence) error) {
 	env.start()
 }
 
-// dropStoredIndex deletes the snapshot and the shards, as re-encryption does.
+// dropStoredIndex deletes the snapshot and the shards.
 func (env *testEnv) dropStoredIndex() {
 	env.whileStopped(func(fence storeapi.Fence) error {
 		names, err := env.store.IndexShards(env.t.Context(), fence.Identity)

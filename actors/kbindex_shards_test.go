@@ -88,7 +88,7 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	})
 }
 
-// Re-encryption removes single values, and a crash leaves pages without their head.
+// Re-encryption removes damaged values, and a crash leaves pages without their head.
 func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 	t.Parallel()
 	for name, suffix := range map[string]string{"a page": ".0000000000000000", "its head": ""} {
@@ -247,7 +247,7 @@ func TestAShardIsRewrittenWhenItsLongDocumentBecomesShort_N5(t *testing.T) {
 	})
 }
 
-// Re-encryption removes shards, and a large index may not be loaded again for months.
+// Re-encryption removes damaged shards, and a large index may not be loaded again for months.
 func TestAnIdleIndexReplacesShardsThatWereRemoved_N2(t *testing.T) {
 	t.Parallel()
 	opts := envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: time.Minute}

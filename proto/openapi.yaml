@@ -7386,7 +7386,7 @@ paths:
         Re-encrypts a tenant's data with its current key, without downtime. Each call works for a few
         seconds, throttled to half speed: repeat it with nextPageToken until that is empty. The old
         keys are destroyed after a pass that started at least ten minutes after the last rotation,
-        which gives earlier uploads time to finish. Search indexes are discarded and rebuilt on demand.
+        which gives earlier uploads time to finish. Small search indexes are discarded and rebuilt.
 
         Errors: NOT_FOUND (KEYS_NOT_FOUND) as for RotateKey, INVALID_ARGUMENT (PAGE_TOKEN_INVALID).
 

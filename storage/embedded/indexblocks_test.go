@@ -40,7 +40,14 @@ func TestDamagedBlockIsCorrupt(t *testing.T) {
 
 	for _, damaged := range []string{"x'01'", "x''"} {
 		change(t, s, `UPDATE indexes SET data = `+damaged)
-		if _, err := s.ReadIndexBlocks(t.Context(), f.Identity, []string{"0000"}); !errors.Is(err, storeapi.ErrCorrupt) {
+		if _, err := s.ReadIndexBlocks(
+			t.Context(),
+			f.Identity,
+			[]string{"0000"},
+		); !errors.Is(
+			err,
+			storeapi.ErrCorrupt,
+		) {
 			t.Errorf("%s: %v", damaged, err)
 		}
 	}

@@ -298,12 +298,12 @@ func (s *Store) SealedIndexes(
 		after = []string{"", ""}
 	}
 	err = s.read.each(ctx, `
-		SELECT i.kind, i.id, i.gen, substr(coalesce(p.data, i.data), 1, ?5) FROM indexes i
+		SELECT i.kind, i.id, i.gen, substr(coalesce(p.data, i.data), 1, ?5), length(i.data) FROM indexes i
 		LEFT JOIN index_parts p ON p.tenant = i.tenant AND p.kind = i.kind AND p.id = i.id AND p.gen = i.gen AND p.part = 0
 		WHERE i.tenant = ?1 AND (i.kind, i.id) > (?2, ?3) ORDER BY i.kind, i.id LIMIT ?4`,
 		[]any{tenant, after[0], after[1], limit, storeapi.SealedHead}, func(rows *sql.Rows) error {
 			row := storeapi.SealedRow{Key: make([]string, 2), At: make([]string, 3)}
-			err := rows.Scan(&row.Key[0], &row.Key[1], &row.At[2], &row.Data)
+			err := rows.Scan(&row.Key[0], &row.Key[1], &row.At[2], &row.Data, &row.Size)
 			copy(row.At, row.Key)
 			out = append(out, row)
 			return classify(err)
@@ -326,4 +326,50 @@ func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.Seale
 		s.purgeLogged(ctx, storeapi.Identity{Kind: row.At[0], Tenant: tenant, ID: row.At[1]}, gen, gen+1)
 	}
 	return err
+}
+
+// SealedShards implements storeapi.ResealStore.
+func (s *Store) SealedShards(ctx context.Context, tenant string, rows []storeapi.SealedRow) ([][]byte, error) {
+	values := make([][]byte, len(rows))
+	for i, row := range rows {
+		err := s.read.row(ctx,
+			`SELECT data FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = CAST(?4 AS INTEGER)`,
+			[]any{tenant, row.At[0], row.At[1], row.At[2]}, (*ownedBlob)(&values[i]))
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// PutSealedShards implements storeapi.ResealStore. It uses one commit.
+func (s *Store) PutSealedShards(ctx context.Context, tenant string, rows []storeapi.SealedRow) (int, error) {
+	if len(rows) == 0 {
+		return 0, nil
+	}
+
+	cost := 0
+	for _, row := range rows {
+		cost += 256 + len(row.Data)
+	}
+
+	replaced := 0
+	err := s.write(ctx, tenant, cost, func(t *txn) error {
+		gen := s.newGen()
+		for _, row := range rows {
+			n, err := t.execCount(`
+				UPDATE indexes SET gen = ?5, sum = ?6, data = ?7
+				WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = CAST(?4 AS INTEGER)`,
+				tenant, row.At[0], row.At[1], row.At[2], gen, int64(s.codec.Sum(row.Data)), row.Data)
+			if err != nil {
+				return err
+			}
+			replaced += int(n)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return replaced, nil
 }

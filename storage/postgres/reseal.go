@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -244,7 +245,8 @@ func (s *Store) SealedIndexes(
 		ctx,
 		s.bulk.forTenant(tenant),
 		`
-		SELECT ARRAY[i.kind, i.id], ARRAY[i.kind, i.id, i.gen::text], substr(coalesce(p.data, i.data), 1, $5) FROM indexes i
+		SELECT ARRAY[i.kind, i.id], ARRAY[i.kind, i.id, i.gen::text], substr(coalesce(p.data, i.data), 1, $5),
+			length(i.data) FROM indexes i
 		LEFT JOIN LATERAL (SELECT data FROM index_parts WHERE tenant = $1 AND kind = i.kind AND id = i.id AND gen = i.gen AND part = 0 LIMIT 1) p ON true
 		WHERE i.tenant = $1 AND (i.kind, i.id) > ($2, $3) ORDER BY i.kind, i.id LIMIT $4`,
 		[]any{
@@ -255,7 +257,7 @@ func (s *Store) SealedIndexes(
 			storeapi.SealedHead,
 		},
 		func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
-			return row, r.Scan(&row.Key, &row.At, &row.Data)
+			return row, r.Scan(&row.Key, &row.At, &row.Data, &row.Size)
 		},
 	)
 }
@@ -283,4 +285,75 @@ func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.Seale
 		s.purgeLogged(ctx, storeapi.Identity{Kind: row.At[0], Tenant: tenant, ID: row.At[1]}, gen, gen+1)
 	}
 	return err
+}
+
+// indexKeyArgs returns the tenant, and the kinds, ids and generations of the rows, as the parameters $1…$4.
+func indexKeyArgs(tenant string, rows []storeapi.SealedRow) []any {
+	args := []any{tenant}
+	for i := range 3 {
+		args = append(args, column(rows, func(row *storeapi.SealedRow) string { return row.At[i] }))
+	}
+	return args
+}
+
+// SealedShards implements storeapi.ResealStore.
+func (s *Store) SealedShards(ctx context.Context, tenant string, rows []storeapi.SealedRow) ([][]byte, error) {
+	return collect(ctx, s.bulk.forTenant(tenant), `
+		SELECT (SELECT data FROM indexes WHERE tenant = $1 AND kind = r.kind AND id = r.id AND gen = r.gen::bigint)
+		FROM unnest($2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS r (kind, id, gen, n) ORDER BY r.n`,
+		indexKeyArgs(tenant, rows), pgx.RowTo[[]byte])
+}
+
+// PutSealedShards implements storeapi.ResealStore.
+func (s *Store) PutSealedShards(ctx context.Context, tenant string, rows []storeapi.SealedRow) (int, error) {
+	if len(rows) == 0 {
+		return 0, nil
+	}
+	done, err := s.putUnlockedShards(ctx, tenant, rows)
+	if err != nil {
+		return 0, err
+	}
+
+	// A transaction that had locked a row may still roll back, which would leave the row with its old key. So wait
+	// for each of the others. A statement that locks a single row cannot deadlock.
+	replaced := len(done)
+	for i, row := range rows {
+		if slices.Contains(done, i) {
+			continue
+		}
+		n, err := execOn(ctx, s.bulk.forTenant(tenant), `
+			UPDATE indexes SET gen = nextval('index_gen'), sum = $5, data = $6
+			WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4::text::bigint`,
+			tenant, row.At[0], row.At[1], row.At[2], int64(s.codec.Sum(row.Data)), row.Data)
+		if err != nil {
+			return replaced, err
+		}
+		replaced += int(n)
+	}
+	return replaced, nil
+}
+
+// putUnlockedShards replaces the values of unchanged rows in one statement, and returns their positions. It skips
+// locked rows, because waiting could deadlock with an owner that locks the same rows in another order.
+func (s *Store) putUnlockedShards(ctx context.Context, tenant string, rows []storeapi.SealedRow) ([]int, error) {
+	values := column(rows, func(row *storeapi.SealedRow) []byte { return row.Data })
+	sums := column(values, func(data *[]byte) int64 { return int64(s.codec.Sum(*data)) })
+
+	var done []int
+	err := s.bulk.forTenant(tenant).write(ctx, func(ctx context.Context, q querier) error {
+		result, err := q.Query(ctx, `
+			UPDATE indexes i SET gen = nextval('index_gen'), sum = r.sum, data = r.data
+			FROM unnest($2::text[], $3::text[], $4::text[], $5::bigint[], $6::bytea[])
+				WITH ORDINALITY AS r (kind, id, gen, sum, data, n),
+			LATERAL (
+				SELECT ctid FROM indexes WHERE tenant = $1 AND kind = r.kind AND id = r.id AND gen = r.gen::bigint
+				LIMIT 1 FOR UPDATE SKIP LOCKED) AS unchanged
+			WHERE i.ctid = unchanged.ctid RETURNING r.n - 1`,
+			append(indexKeyArgs(tenant, rows), sums, values)...)
+		if err == nil {
+			done, err = pgx.CollectRows(result, pgx.RowTo[int])
+		}
+		return err
+	})
+	return done, err
 }

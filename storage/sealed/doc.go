@@ -17,7 +17,7 @@
 // A sealed value is a mark, a byte of flags, and Tink's ciphertext, which names its key. Associated data (AAD)
 // binds the value to its kind and location. A value fails to decrypt if it is moved to another tenant, knowledge
 // base, sequence number or document, or replaces another value. Blobs and indexes are streams of frames, each
-// bound to its position and to whether it is the last.
+// bound to its position and to whether it is the last. The blocks of an index are single values, bound to their names.
 //
 // Encrypted: event data, snapshots, search indexes, recorded responses with their request hash, blobs with their
 // SHA-256, the text, headings and language of chunks, vectors, TTL entries, file metadata, and the names of dead

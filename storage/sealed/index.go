@@ -61,20 +61,24 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 		if s.allows(kb.FeatureCompressedShards) {
 			data, flags = s.packShard(data), flagPacked
 		}
-
-		size := int64(len(data))
-		r, err := s.sealIndex(ctx, f.Identity.Shard(name), bytes.NewReader(data), size, flags)
-		if err != nil {
-			return err
-		}
-		sealed[name] = make([]byte, int64(indexHead)+framedSize(size))
-		if _, err := io.ReadFull(r, sealed[name]); err != nil {
+		if sealed[name], err = s.sealShard(ctx, f.Identity.Shard(name), data, flags); err != nil {
 			return err
 		}
 	}
 
 	c.Put, c.PutBlocks = sealed, blocks
 	return s.Inner.ChangeIndexShards(ctx, f, c)
+}
+
+// sealShard returns the stored form of a shard's value.
+func (s *Store) sealShard(ctx context.Context, id storeapi.Identity, data []byte, flags byte) ([]byte, error) {
+	size := int64(len(data))
+	sealed := make([]byte, int64(indexHead)+framedSize(size))
+	r, err := s.sealIndex(ctx, id, bytes.NewReader(data), size, flags)
+	if err == nil {
+		_, err = io.ReadFull(r, sealed)
+	}
+	return sealed, err
 }
 
 func (s *Store) sealIndex(
@@ -126,16 +130,28 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 }
 
 func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io.Reader) (io.Reader, error) {
+	frames, flags, err := s.openIndexFrames(ctx, id, stored)
+	if err != nil {
+		return nil, err
+	}
+	if flags&flagPacked != 0 {
+		return &blockReader{src: frames, codec: s.codec}, nil
+	}
+	return frames, nil
+}
+
+// openIndexFrames reads the header of an index. It returns the content of the frames, and the header's flags.
+func (s *Store) openIndexFrames(ctx context.Context, id storeapi.Identity, stored io.Reader) (io.Reader, byte, error) {
 	head := make([]byte, indexHead)
 	n, err := io.ReadFull(stored, head)
 	size := int64(binary.LittleEndian.Uint64(head[headLen+indexIDLen:]))
 	switch {
 	case err != nil && !isTruncated(err):
-		return nil, err
+		return nil, 0, err
 	case !codec.Sealed(head[:n]):
-		return nil, s.unreadable(id.Tenant, "index", errUnsealed)
+		return nil, 0, s.unreadable(id.Tenant, "index", errUnsealed)
 	case n < indexHead || size < 0:
-		return nil, s.unreadable(id.Tenant, "index", errTampered)
+		return nil, 0, s.unreadable(id.Tenant, "index", errTampered)
 	}
 
 	frames := &frameReader{
@@ -146,8 +162,5 @@ func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io
 		src:       stored,
 		left:      frameCount(size),
 	}
-	if head[1]&flagPacked != 0 {
-		return &blockReader{src: frames, codec: s.codec}, nil
-	}
-	return frames, nil
+	return frames, head[1] &^ formatMask, nil
 }

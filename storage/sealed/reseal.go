@@ -354,24 +354,3 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 	}
 	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
 }
-
-// resealIndexes drops the indexes that use old keys. Their grains rebuild them from chunks when they need them.
-func (s *Store) resealIndexes(ctx context.Context, k *keys, p *passCursor, out *Reencryption, page int) (int, error) {
-	list, err := s.SealedIndexes(ctx, k.tenant, p.After, page)
-	for _, row := range list {
-		out.Seen++
-		p.After = row.Key
-
-		const keyOffset = indexHead + frameHead
-		hasFrame := codec.Sealed(row.Data) && len(row.Data) >= keyOffset+keyIDLen
-		if !hasFrame || bytes.HasPrefix(row.Data[keyOffset:], k.prefix()) {
-			continue
-		}
-
-		if err := s.DropIndex(ctx, k.tenant, row); err != nil {
-			return 0, err
-		}
-		out.Sealed++
-	}
-	return len(list), err
-}

@@ -202,7 +202,9 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 		})
 	}
 	reads := p.reads(context.WithoutCancel(ctx), b)
-	delete(reads, "index") // re-encryption drops indexes
+	delete(reads, "index") // re-encryption drops an index that is stored as a whole
+	shards := writeShards(t, a, p.f, 300)
+	reads["shards and blocks"] = func() error { return shards.check(context.WithoutCancel(ctx), b) }
 	loop("reads", func(int) error {
 		for what, read := range reads {
 			if err := read(); err != nil {

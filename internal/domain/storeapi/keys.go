@@ -91,6 +91,7 @@ type SealedRow struct {
 	Key  []string // identifies the row within its tenant and kind; the sort key of lists
 	At   []string // the associated data that the value is bound to; see the row kinds
 	Data []byte   // nil if already encrypted with the requested key
+	Size int      // only for indexes: the bytes that the row itself holds
 }
 
 // Kinds of rows with encrypted values, each with the contents of its At. Blobs and search indexes
@@ -131,9 +132,15 @@ type ResealStore interface {
 	// It returns false if the blob was deleted or its note changed. A concurrent reader may see a
 	// mix of old and new bytes.
 	PutSealedBlob(ctx context.Context, tenant string, b SealedBlob, r io.Reader, note []byte) (bool, error)
-	// SealedIndexes lists up to limit search indexes after a key, with their leading bytes. At
-	// holds kind, id and generation.
+	// SealedIndexes lists up to limit search indexes, values of shards and blocks after a key,
+	// with their leading bytes. At holds kind, id and generation.
 	SealedIndexes(ctx context.Context, tenant string, after []string, limit int) ([]SealedRow, error)
+	// SealedShards returns the stored values of listed shards and blocks, in the order of rows. A
+	// value is nil if its row no longer has the listed generation. No checksum is verified.
+	SealedShards(ctx context.Context, tenant string, rows []SealedRow) ([][]byte, error)
+	// PutSealedShards stores each row's Data as its value, under a new generation, if the row still
+	// has the listed one. It returns how many it replaced. A reader sees a whole value, old or new.
+	PutSealedShards(ctx context.Context, tenant string, rows []SealedRow) (int, error)
 	// DropIndex deletes a search index if it still has row's generation. An index can be rebuilt.
 	DropIndex(ctx context.Context, tenant string, row SealedRow) error
 }

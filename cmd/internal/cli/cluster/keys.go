@@ -90,8 +90,8 @@ func newKeysReencryptCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "reencrypt",
 		Short: "Re-encrypt a tenant's data and destroy its previous keys",
 		Long: `Re-encrypts all of the tenant's data with its current key, without downtime. The work is throttled
-to half of the time, to leave room for other requests. Search indexes are discarded and rebuilt on
-demand.
+to half of the time, to leave room for other requests. Small search indexes are discarded and
+rebuilt on demand.
 
 A run that starts at least ten minutes after the last rotation destroys the previous keys when it
 finishes. An earlier run prints when to run the command again. You can interrupt and restart it at
