@@ -36,7 +36,8 @@ type api struct {
 	idempotent          bool          // uploads have an idempotency key
 	retryFor            time.Duration // how long transient errors are retried
 
-	access func(document int) *granaryv1.AccessRule // access rule of each upload; nil for none
+	access   func(document int) *granaryv1.AccessRule // access rule of each upload; nil for none
+	metadata func(document int) map[string]string     // metadata of each upload; nil for none
 }
 
 // at returns the same caller for another server.
@@ -181,6 +182,9 @@ func (a api) addMarkdown(ctx context.Context, n int, text string) error {
 	spec := &granaryv1.DocumentSpec{DocumentId: fmt.Sprint("d", n), MediaType: "text/markdown"}
 	if a.access != nil {
 		spec.Access = a.access(n)
+	}
+	if a.metadata != nil {
+		spec.Metadata = a.metadata(n)
 	}
 	return a.add(ctx, spec, text)
 }

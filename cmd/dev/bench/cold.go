@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
+	"slices"
 	"time"
 )
 
@@ -26,10 +28,11 @@ const (
 // coldBench measures the first hybrid search of a knowledge base that is not in memory, before and after
 // deletions (P25).
 type coldBench struct {
-	docs, python      string
-	chunks, deletions []int
-	stores            []string
-	runs              int
+	docs, python, model string
+	chunks, deletions   []int
+	stores, searches    []string
+	runs                int
+	copyEachRun         bool
 
 	env      *env
 	embedded embeddingLog
@@ -41,14 +44,7 @@ type coldCorpus struct {
 	documents []string
 	warmUp    string   // the query for the tiny knowledge base
 	queries   []string // one for each run; every stage repeats them, so that only the deletions differ
-}
-
-// firstSearch is the cost of one first search, or the median of several.
-type firstSearch struct {
-	cpu, wait time.Duration
-	database  time.Duration // CPU time of PostgreSQL
-	before    time.Duration // CPU time of the process until the search, which shows work that moved into the start
-	after     time.Duration // CPU time of the process from the response until it is idle
+	typos     []string // one for each run, with a misspelled word
 }
 
 func coldMode(fs *flag.FlagSet) measurement {
@@ -56,9 +52,14 @@ func coldMode(fs *flag.FlagSet) measurement {
 	fs.StringVar(&b.docs, "docs", "", "a folder of Markdown files, which are cut into documents")
 	fs.StringVar(&b.python, "python", "", pythonUsage)
 	intsVar(fs, &b.chunks, "chunks", []int{10_000, 100_000}, 1000, "sizes of the knowledge base")
-	intsVar(fs, &b.deletions, "deletions", []int{1, 30, 1000}, 1, "documents that each stage deletes")
+	optionalIntsVar(fs, &b.deletions, "deletions", []int{1, 30, 1000}, 1, "documents that each stage deletes")
 	choicesVar(fs, &b.stores, "stores", []string{"embedded", "postgres"}, "the stores")
+	choicesVar(fs, &b.searches, "searches", []string{plainSearch, typoSearch, filterSearch, restrictedSearch},
+		"the kinds of first search, of which only plain is compared with LanceDB and repeated after deletions")
+	fs.StringVar(&b.model, "model", serviceModel, modelUsage+"; only service is compared with LanceDB")
 	intVar(fs, &b.runs, "runs", 3, 1, "first searches in each stage, each in a new process")
+	fs.BoolVar(&b.copyEachRun, "copy-each-run", true,
+		"after deletions, give each first search its own copy of the store, in case a search repairs the stored index")
 	return b.run
 }
 
@@ -67,6 +68,12 @@ func (b *coldBench) run(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
+
+	// Under root, PostgreSQL runs as another user. It could not enter a folder that the embedded store has created.
+	if err := os.MkdirAll(e.dir, 0o711); err != nil { //nolint:gosec // others can neither list nor write
+		return err
+	}
+
 	b.env = e
 	e.synthetic.onRequest = b.embedded.record
 
@@ -79,11 +86,18 @@ func (b *coldBench) run(ctx context.Context, e *env) error {
 
 		// Every size has these documents, so each query is an excerpt of one that was imported.
 		queries := excerpts(documents[:tinyDocuments], b.runs+1)
-		if len(queries) <= b.runs {
+		typos := misspelledExcerpts(documents[:tinyDocuments], b.runs)
+		if len(queries) <= b.runs || len(typos) < b.runs {
 			return fmt.Errorf("%s has too little text for that many queries", b.docs)
 		}
 
-		c := coldCorpus{chunks: chunks, documents: documents, warmUp: queries[0], queries: queries[1:]}
+		c := coldCorpus{
+			chunks:    chunks,
+			documents: documents,
+			warmUp:    queries[0],
+			queries:   queries[1:],
+			typos:     typos,
+		}
 		if err := b.measureSize(ctx, c); err != nil {
 			return err
 		}
@@ -92,46 +106,74 @@ func (b *coldBench) run(ctx context.Context, e *env) error {
 }
 
 func (b *coldBench) measureSize(ctx context.Context, c coldCorpus) error {
+	hasPeer := b.python != "" && b.model == serviceModel && slices.Contains(b.searches, plainSearch)
+
 	var peer firstSearch
 	for i, name := range b.stores {
-		store, err := b.env.newColdStore(ctx, name, c)
+		store, err := b.env.newColdStore(ctx, name, b.model, c)
 		if err != nil {
 			return err
 		}
-		tiny, large, err := store.fill(ctx, &b.embedded)
-		if err != nil {
+		if err := store.prepare(ctx, &b.embedded); err != nil {
 			return err
 		}
 
 		// LanceDB gets the chunks that Granary has made, and these are the same in both stores.
-		if i == 0 && b.python != "" {
-			if peer, err = b.measureLanceDB(ctx, c, tiny, large); err != nil {
+		if i == 0 && hasPeer {
+			if peer, err = b.measureLanceDB(ctx, store); err != nil {
 				return err
 			}
 		}
 
-		if err := errors.Join(b.measureStages(ctx, store, peer), b.env.cleanUp()); err != nil {
+		if err := errors.Join(b.measureStore(ctx, store, peer), b.env.cleanUp()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// measureStages measures the first search after the import, and again after each number of deletions.
-func (b *coldBench) measureStages(ctx context.Context, store *coldStore, peer firstSearch) error {
+// measureStore measures each kind of first search on the imported store, and then the plain one after deletions.
+func (b *coldBench) measureStore(ctx context.Context, store *coldStore, peer firstSearch) error {
 	deleted := 0
 	for _, n := range b.deletions {
 		deleted += n
 	}
-	if 2*deleted > store.documents {
+	hasDeletions := deleted > 0 && slices.Contains(b.searches, plainSearch)
+	if hasDeletions && 2*deleted > store.documents {
 		return fmt.Errorf("%d deletions would leave less than half of the %d documents", deleted, store.documents)
 	}
 
-	baseline, err := store.measureFirstSearch(ctx)
-	if err != nil {
+	if err := readIntoPageCache(store.dir); err != nil {
 		return err
 	}
-	b.reportSearch(store, "before deletions", baseline, peer, "–")
+
+	var baseline firstSearch
+	for _, name := range b.searches {
+		kind := store.corpus.search(name)
+		search, err := store.measureFirstSearch(ctx, store.original, kind, false)
+		if err != nil {
+			return err
+		}
+
+		if name == plainSearch {
+			baseline = search
+			b.reportSearch(store, "before deletions", search, peer, "–")
+		} else {
+			b.reportSearch(store, kind.title, search, firstSearch{}, "–")
+		}
+	}
+
+	if !hasDeletions {
+		return nil
+	}
+	return b.measureDeletions(ctx, store, baseline, peer)
+}
+
+// measureDeletions measures the first search after each number of deletions. These leave the original store as it is.
+func (b *coldBench) measureDeletions(ctx context.Context, store *coldStore, baseline, peer firstSearch) error {
+	if err := store.makeCopy(ctx, store.original, store.erasing); err != nil {
+		return err
+	}
 
 	// Random documents are in all parts of the index, which is the worst case for one that is stored in shards.
 	victims := rand.New(rand.NewPCG(25, 1)).Perm(store.documents)
@@ -144,7 +186,7 @@ func (b *coldBench) measureStages(ctx context.Context, store *coldStore, peer fi
 		row(fmt.Sprintf("P25: erasing %d while the index is not loaded", n),
 			fmt.Sprintf("%s; then %.2f CPU s to stop", erasure, stop.Seconds()), "–", "–", store.setting())
 
-		search, err := store.measureFirstSearch(ctx)
+		search, err := store.measureFirstSearch(ctx, store.erasing, store.corpus.search(plainSearch), b.copyEachRun)
 		if err != nil {
 			return err
 		}
@@ -155,12 +197,17 @@ func (b *coldBench) measureStages(ctx context.Context, store *coldStore, peer fi
 }
 
 func (b *coldBench) reportSearch(store *coldStore, stage string, ours, peer firstSearch, ratio string) {
-	figure := wholeMillis(ours.cpu) + " CPU"
+	figure := fmt.Sprintf("%s CPU (activation %s, search %s)",
+		wholeMillis(ours.cpu), wholeMillis(ours.activation), wholeMillis(ours.search))
 	if store.fleet != nil {
 		figure += " and " + wholeMillis(ours.database) + " in PostgreSQL"
 	}
-	figure += fmt.Sprintf(", wait %s; %.2f CPU s before, %.2f afterwards",
-		wholeMillis(ours.wait), ours.before.Seconds(), ours.after.Seconds())
+	figure += fmt.Sprintf(", wait %s; anonymous memory grows by %s (activation %s); %.2f CPU s before, %.2f afterwards",
+		wholeMillis(ours.wait), megabytes(ours.growth), megabytes(ours.activationGrowth),
+		ours.before.Seconds(), ours.after.Seconds())
+	if ours.corrected > 0 {
+		figure += fmt.Sprintf("; %d of %d queries corrected", ours.corrected, b.runs)
+	}
 
 	compared := "–"
 	if peer.cpu > 0 {
@@ -169,26 +216,6 @@ func (b *coldBench) reportSearch(store *coldStore, stage string, ours, peer firs
 	}
 
 	row("P25: first search "+stage, figure, compared, ratio, fmt.Sprintf("median of %d; %s", b.runs, store.setting()))
-}
-
-// medianSearch takes the median of each figure. Only the first run has the CPU time afterwards.
-func medianSearch(runs []firstSearch) firstSearch {
-	var cpu, wait, database, before []time.Duration
-	for _, run := range runs {
-		cpu = append(cpu, run.cpu)
-		wait = append(wait, run.wait)
-		database = append(database, run.database)
-		before = append(before, run.before)
-	}
-	note("CPU time of each first search: %v", cpu)
-
-	return firstSearch{
-		cpu:      quantile(cpu, 0.5),
-		wait:     quantile(wait, 0.5),
-		database: quantile(database, 0.5),
-		before:   quantile(before, 0.5),
-		after:    runs[0].after,
-	}
 }
 
 func wholeMillis(d time.Duration) string { return fmt.Sprint(d.Milliseconds(), " ms") }

@@ -3,30 +3,55 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 )
 
-// measureLanceDB gives LanceDB the chunks of both knowledge bases, and returns the median cost of opening the large
-// table and searching it once.
-func (b *coldBench) measureLanceDB(ctx context.Context, c coldCorpus, tiny, large []string) (firstSearch, error) {
-	writer, err := b.env.startPeer(ctx, b.python, "lancedb")
-	if err != nil {
+// measureLanceDB returns the median cost of opening a table with the chunks of the large knowledge base, and searching
+// it once.
+func (b *coldBench) measureLanceDB(ctx context.Context, store *coldStore) (_ firstSearch, err error) {
+	c := store.corpus
+	dir := filepath.Join(b.env.dir, fmt.Sprint("cold-lancedb-", c.chunks))
+	if !exists(dir) {
+		if err := b.fillLanceDB(ctx, store, dir); err != nil {
+			return firstSearch{}, err
+		}
+	}
+	if err := readIntoPageCache(dir); err != nil {
 		return firstSearch{}, err
 	}
-	err = errors.Join(writeTable(writer, tinyKB, tiny), writeTable(writer, largeKB, large), writer.stop())
-	if err != nil {
-		return firstSearch{}, err
-	}
-	note("LanceDB has %d chunks.", len(large))
 
 	runs := make([]firstSearch, len(c.queries))
 	for i, query := range c.queries {
-		if runs[i], err = b.searchNewLanceDB(ctx, c.warmUp, query); err != nil {
+		if runs[i], err = b.searchNewLanceDB(ctx, dir, c.warmUp, query); err != nil {
 			return firstSearch{}, err
 		}
 	}
 	return medianSearch(runs), nil
+}
+
+// fillLanceDB writes a table for each knowledge base. Later runs reuse dir, so it appears only when it is complete.
+func (b *coldBench) fillLanceDB(ctx context.Context, store *coldStore, dir string) error {
+	partial := dir + ".partial"
+	texts, err := store.readTexts()
+	if err := errors.Join(err, os.RemoveAll(partial)); err != nil {
+		return err
+	}
+
+	writer, err := b.env.startPeerIn(ctx, b.python, "lancedb", partial)
+	if err != nil {
+		return err
+	}
+	err = errors.Join(writeTable(writer, tinyKB, texts.Tiny), writeTable(writer, largeKB, texts.Large), writer.stop())
+	if err != nil {
+		return err
+	}
+
+	note("LanceDB has %d chunks.", len(texts.Large))
+	return os.Rename(partial, dir)
 }
 
 // writeTable builds the indexes after the last row, so that a search has no rows to scan. IVF_SQ suits a first search,
@@ -50,8 +75,8 @@ func writeTable(peer *pythonPeer, table string, texts []string) error {
 }
 
 // searchNewLanceDB measures a new process that has searched the tiny table, and so has loaded its code.
-func (b *coldBench) searchNewLanceDB(ctx context.Context, warmUp, query string) (firstSearch, error) {
-	peer, err := b.env.startPeer(ctx, b.python, "lancedb")
+func (b *coldBench) searchNewLanceDB(ctx context.Context, dir, warmUp, query string) (firstSearch, error) {
+	peer, err := b.env.startPeerIn(ctx, b.python, "lancedb", dir)
 	if err != nil {
 		return firstSearch{}, err
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -22,130 +24,97 @@ const (
 )
 
 // coldStore is one store with both knowledge bases. No server runs on it between the calls of its methods.
-//
-// Each first search gets a copy of the store. A search may repair a stored index that deletions have spoilt, so only
-// the first of several runs on the store itself would show their cost.
 type coldStore struct {
-	name   string
-	corpus coldCorpus
-	fleet  *fleet // nil with the embedded store
+	name, model string
+	dir         string // has the data folders, PostgreSQL's files and the texts of the chunks
+	corpus      coldCorpus
+	fleet       *fleet // nil with the embedded store
 
-	original *server // imports and deletes
-	copy     *server // searches
+	original *server // never loses a document, so that later runs can reuse it
+	erasing   *server // a copy of the original, in which documents are deleted
+	copy     *server // a copy of that, for one search
 
 	documents, chunks int // after the import
 	erased            int
 }
 
-func (e *env) newColdStore(ctx context.Context, name string, c coldCorpus) (s *coldStore, err error) {
-	folder := fmt.Sprint("cold-", name, "-", c.chunks)
-	s = &coldStore{
-		name:     name,
-		corpus:   c,
-		original: e.newServer(filepath.Join(folder, "original"), e.embedding),
-		copy:     e.newServer(filepath.Join(folder, "copy"), e.embedding),
-	}
-	if s.original.hasData() {
-		return nil, fmt.Errorf("%s has the deletions of an earlier run; remove it", filepath.Join(e.dir, folder))
-	}
-	if name != "postgres" {
-		return s, nil
-	}
-
-	if s.fleet, err = e.newFleet(ctx, folder, e.embedding, defaultWAL()...); err != nil {
+func (e *env) newColdStore(ctx context.Context, name, model string, c coldCorpus) (s *coldStore, err error) {
+	settings, err := e.modelSettings(model)
+	if err != nil {
 		return nil, err
 	}
-	for _, node := range []*server{s.original, s.copy} {
+
+	folder := fmt.Sprint("cold-", name, "-", c.chunks)
+	if model != serviceModel {
+		folder += "-" + model
+	}
+	s = &coldStore{
+		name:     name,
+		model:    model,
+		dir:      filepath.Join(e.dir, folder),
+		corpus:   c,
+		original: e.newServer(filepath.Join(folder, "original"), settings),
+		erasing:   e.newServer(filepath.Join(folder, "erasing"), settings),
+		copy:     e.newServer(filepath.Join(folder, "copy"), settings),
+	}
+	if s.original.hasData() && !s.isImported() {
+		return nil, fmt.Errorf("%s has no complete import; remove it", s.dir)
+	}
+
+	if name == "postgres" {
+		if err := s.startDatabase(ctx, e, folder); err != nil {
+			return nil, err
+		}
+	}
+
+	// This runs before PostgreSQL stops. After an error, a node that outlived its database would not stop.
+	e.onExit(func() error {
+		s.original.stop()
+		cleaning := context.WithoutCancel(ctx)
+		return errors.Join(s.removeCopy(cleaning, s.erasing), s.removeCopy(cleaning, s.copy))
+	})
+	return s, nil
+}
+
+// startDatabase starts PostgreSQL. Each server is a cluster of its own, with a database of its name.
+func (s *coldStore) startDatabase(ctx context.Context, e *env, folder string) (err error) {
+	if s.fleet, err = e.newFleet(ctx, folder, s.original.settings, defaultWAL()...); err != nil {
+		return err
+	}
+	for _, node := range []*server{s.original, s.erasing, s.copy} {
 		node.store = s.fleet.pg.URL(node.name())
 		node.join = node
 	}
 
-	// After an error, a node that outlived its database would not stop.
-	e.onExit(func() error {
-		s.original.kill()
-		s.copy.kill()
-		return nil
-	})
-
-	_, err = s.fleet.db.Exec(ctx, `CREATE DATABASE original`)
-	return s, err
+	if !s.isImported() {
+		_, err = s.fleet.db.Exec(ctx, `CREATE DATABASE original`)
+	}
+	return err
 }
 
 func (s *coldStore) setting() string {
-	return fmt.Sprintf("%d chunks in %d documents, %s store; %s", s.chunks, s.documents, s.name, machine())
+	model := ""
+	if s.model != serviceModel {
+		model = ", model " + s.model
+	}
+	return fmt.Sprintf("%d chunks in %d documents, %s store%s; %s", s.chunks, s.documents, s.name, model, machine())
 }
 
-// fill imports both knowledge bases, and returns the texts of their chunks.
-func (s *coldStore) fill(ctx context.Context, embedded *embeddingLog) (tiny, large []string, err error) {
-	// Small documents are ingested in batches only if many of them wait.
-	const round = 128
-
-	node, documents := s.original, s.corpus.documents
-	if err := node.start(ctx); err != nil {
-		return nil, nil, err
-	}
-
-	embedded.take() // the queries of other stores
-	err = node.in(tinyKB).addAll(ctx, tinyDocuments, round, func(i int) string { return documents[i] })
-	if err != nil {
-		return nil, nil, err
-	}
-	tiny = embedded.take()
-
-	if err := node.create(ctx); err != nil {
-		return nil, nil, err
-	}
-	if err := node.addRepeated(ctx, documents, s.corpus.chunks, round); err != nil {
-		return nil, nil, err
-	}
-	large = embedded.take()
-
-	k, err := node.state(ctx)
-	s.documents, s.chunks = readyDocuments(k), int(k.GetChunkCount())
-
-	// Only a loaded index is saved.
-	warmUp := s.corpus.warmUp
-	err = errors.Join(err, node.in(tinyKB).find(ctx, warmUp), node.find(ctx, warmUp), node.awaitIdle(ctx))
-	node.stop()
-	return tiny, large, err
-}
-
-// measureFirstSearch returns the median of one run for each query.
-func (s *coldStore) measureFirstSearch(ctx context.Context) (firstSearch, error) {
-	runs := make([]firstSearch, len(s.corpus.queries))
-	for i, query := range s.corpus.queries {
-		err := s.makeCopy(ctx)
-		if err != nil {
-			return firstSearch{}, err
-		}
-
-		// Waiting for the background work takes longer than all the rest, so only one run does.
-		if runs[i], err = s.searchCopy(ctx, query, i == 0); err != nil {
-			return firstSearch{}, err
-		}
-	}
-	return medianSearch(runs), nil
-}
-
-// makeCopy replaces the copy's data folder and database. That also puts them into the page cache.
-func (s *coldStore) makeCopy(ctx context.Context) error {
-	if err := os.RemoveAll(s.copy.dir); err != nil {
+// makeCopy replaces a server's data folder and database with those of another. That also puts them into the page cache.
+func (s *coldStore) makeCopy(ctx context.Context, from, to *server) error {
+	if err := s.removeCopy(ctx, to); err != nil {
 		return err
 	}
 
 	// Unlike os.CopyFS, cp keeps the permissions of the keys.
-	if err := runCommand(ctx, nil, nil, []string{"cp", "-a", s.original.dir, s.copy.dir}); err != nil {
+	if err := runCommand(ctx, nil, nil, []string{"cp", "-a", from.dir, to.dir}); err != nil {
 		return err
 	}
 
 	if s.fleet != nil {
-		for _, statement := range []string{
-			`DROP DATABASE IF EXISTS "copy" WITH (FORCE)`,
-			`CREATE DATABASE "copy" TEMPLATE original STRATEGY FILE_COPY`,
-		} {
-			if _, err := s.fleet.db.Exec(ctx, statement); err != nil {
-				return err
-			}
+		statement := fmt.Sprintf(`CREATE DATABASE %q TEMPLATE %q STRATEGY FILE_COPY`, to.name(), from.name())
+		if _, err := s.fleet.db.Exec(ctx, statement); err != nil {
+			return err
 		}
 	}
 
@@ -154,34 +123,38 @@ func (s *coldStore) makeCopy(ctx context.Context) error {
 	return nil
 }
 
-// searchCopy measures the first search of a new process, and optionally the background work that follows it.
-func (s *coldStore) searchCopy(ctx context.Context, query string, untilIdle bool) (search firstSearch, err error) {
-	node := s.copy
-	defer node.kill()
-	if err := s.startWarm(ctx, node); err != nil {
-		return search, err
+// removeCopy removes a server's data folder and database, if it has any.
+func (s *coldStore) removeCopy(ctx context.Context, node *server) error {
+	node.kill()
+	if err := os.RemoveAll(node.dir); err != nil || s.fleet == nil {
+		return err
 	}
 
-	databaseBefore := databaseCPU(node)
-	before, beforeErr := node.cpu()
-	began := time.Now()
+	_, err := s.fleet.db.Exec(ctx, fmt.Sprintf(`DROP DATABASE IF EXISTS %q WITH (FORCE)`, node.name()))
+	return err
+}
 
-	searchErr := node.find(ctx, query)
+// readIntoPageCache reads all files below dir, so that a kept store is measured like one that has just been written.
+func readIntoPageCache(dir string) error {
+	files := os.DirFS(dir)
+	return fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() && d.Name() != textsFile {
+			err = readAndDiscard(files, name)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // PostgreSQL is running, and removes files
+		}
+		return err
+	})
+}
 
-	search.wait = time.Since(began)
-	answered, answeredErr := node.cpu()
-	search.database = databaseCPU(node) - databaseBefore
-	search.before, search.cpu = before, answered-before
-	if err := errors.Join(searchErr, beforeErr, answeredErr); err != nil || !untilIdle {
-		return search, err
+func readAndDiscard(files fs.FS, name string) error {
+	file, err := files.Open(name)
+	if err != nil {
+		return err
 	}
-
-	if err := node.awaitIdle(ctx); err != nil {
-		return search, err
-	}
-	idle, err := node.cpu()
-	search.after = idle - answered
-	return search, err
+	_, err = io.Copy(io.Discard, file)
+	return errors.Join(err, file.Close())
 }
 
 // startWarm starts a process, searches the tiny knowledge base, and waits for the work that these two leave behind.
@@ -203,7 +176,7 @@ func databaseCPU(node *server) time.Duration {
 // erase deletes documents in a new process, which has not searched them. It returns the cost until they are erased and
 // the server is idle, and the CPU time of the stop, which shows work that the server has put off.
 func (s *coldStore) erase(ctx context.Context, documents []int) (cost workCost, stop time.Duration, err error) {
-	node := s.original
+	node := s.erasing
 	if err := s.startWarm(ctx, node); err != nil {
 		return cost, 0, err
 	}

@@ -39,9 +39,7 @@ func engineMode(fs *flag.FlagSet) measurement {
 	docs := fs.String("docs", "", "a folder of Markdown files; without it, the text is generated")
 	intVar(fs, &r.perDoc, "per-document", 5, 1, "chunks of a document, up to 4000; with 1000 the ingest is quickest")
 	intVar(fs, &r.sentences, "sentences", 8, 1, "of 14 words in a chunk, up to 8; fewer make the ingest quicker")
-	fs.StringVar(&r.model, "model", serviceModel,
-		"service (a simulated embedding service), builtin (both built-in models), first (no rescoring model) "+
-			"or local (the recommended model, which must have been pulled)")
+	fs.StringVar(&r.model, "model", serviceModel, modelUsage)
 	intVar(fs, &r.questions, "questions", 1000, 4, "for each figure; a quarter of them one at a time")
 	memory := fs.Int64("memory", 0,
 		"MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
@@ -51,14 +49,9 @@ func engineMode(fs *flag.FlagSet) measurement {
 	fs.IntVar(&r.peerUpTo, "peer-up-to", 0, "the largest size at which pgvector is measured, too")
 
 	return func(ctx context.Context, e *env) (err error) {
-		embedding := map[string]string{
-			serviceModel: e.embedding,
-			"builtin":    "embedding: {provider: builtin}\n",
-			"first":      "embedding: {provider: builtin, second_model: none}\n",
-			"local":      "embedding: {provider: local}\n",
-		}[r.model]
-		if embedding == "" {
-			return fmt.Errorf("-model: %q is not service, builtin, first or local", r.model)
+		embedding, err := e.modelSettings(r.model)
+		if err != nil {
+			return err
 		}
 
 		r.env, r.corpus, r.asked = e, newCorpus(r.perDoc, r.sentences, r.model != serviceModel), new(atomic.Int64)

@@ -39,7 +39,7 @@ func runMode(ctx context.Context, name string, m mode, args []string) (err error
 		&e.dir,
 		"data",
 		"",
-		"a folder that is kept; engine, permissions, documents, large, replicas, cluster and backup reuse the data in it",
+		"a folder that is kept; engine, permissions, documents, large, cold, replicas, cluster and backup reuse the data in it",
 	)
 	measure := m(fs)
 	if err := fs.Parse(args); err != nil {
@@ -56,6 +56,23 @@ func runMode(ctx context.Context, name string, m mode, args []string) (err error
 	e.embedding = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n",
 		service.URL, dims)
 	return errors.Join(measure(ctx, e), e.cleanUp())
+}
+
+const modelUsage = "service (a simulated embedding service), builtin (both built-in models), " +
+	"first (no rescoring model) or local (the recommended model, which must have been pulled)"
+
+// modelSettings returns the server's settings for a value of -model.
+func (e *env) modelSettings(model string) (string, error) {
+	settings := map[string]string{
+		serviceModel: e.embedding,
+		"builtin":    "embedding: {provider: builtin}\n",
+		"first":      "embedding: {provider: builtin, second_model: none}\n",
+		"local":      "embedding: {provider: local}\n",
+	}[model]
+	if settings == "" {
+		return "", fmt.Errorf("-model: %q is not service, builtin, first or local", model)
+	}
+	return settings, nil
 }
 
 // onExit registers a cleanup. Cleanups run in reverse order.
@@ -82,10 +99,17 @@ func intVar(fs *flag.FlagSet, p *int, name string, value, lowest int, usage stri
 func intsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, usage string) {
 	*p = value
 	fs.Func(name, fmt.Sprintf("%s, comma-separated (default %v)", usage, value), func(list string) (err error) {
-		*p = nil
-		for text := range strings.SplitSeq(list, ",") {
-			n, parseErr := parseAtLeast(text, lowest)
-			*p, err = append(*p, n), errors.Join(err, parseErr)
+		*p, err = parseAllAtLeast(list, lowest)
+		return err
+	})
+}
+
+// optionalIntsVar is like intsVar, but also accepts "" and "none" for an empty list.
+func optionalIntsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, usage string) {
+	*p = value
+	fs.Func(name, fmt.Sprintf("%s, comma-separated, or none (default %v)", usage, value), func(list string) (err error) {
+		if *p = nil; list != "" && list != "none" {
+			*p, err = parseAllAtLeast(list, lowest)
 		}
 		return err
 	})
@@ -104,6 +128,14 @@ func choicesVar(fs *flag.FlagSet, p *[]string, name string, choices []string, us
 		}
 		return nil
 	})
+}
+
+func parseAllAtLeast(list string, lowest int) (numbers []int, err error) {
+	for text := range strings.SplitSeq(list, ",") {
+		n, parseErr := parseAtLeast(text, lowest)
+		numbers, err = append(numbers, n), errors.Join(err, parseErr)
+	}
+	return numbers, err
 }
 
 func parseAtLeast(text string, lowest int) (int, error) {

@@ -120,10 +120,7 @@ func (b *largeBench) ingest(ctx context.Context) error {
 	const round = 32
 
 	s := b.server
-	s.access = func(document int) *granaryv1.AccessRule {
-		group := fmt.Sprint("group:g", document%teams)
-		return &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{group}}}}
-	}
+	s.access = teamAccess
 	if err := errors.Join(s.create(ctx), b.addUsers(ctx)); err != nil {
 		return err
 	}
@@ -132,6 +129,12 @@ func (b *largeBench) ingest(ctx context.Context) error {
 		return err
 	}
 	return s.awaitIdle(ctx)
+}
+
+// teamAccess gives each document to one team.
+func teamAccess(document int) *granaryv1.AccessRule {
+	group := fmt.Sprint("group:g", document%teams)
+	return &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{group}}}}
 }
 
 // addRepeated adds rounds of documents until the knowledge base has that many chunks. If the documents are too few,
@@ -172,9 +175,14 @@ func (b *largeBench) addUsers(ctx context.Context) error {
 		}
 	}
 
-	return inParallel(connections, teams, func(i int) error {
+	return b.server.setTeams(ctx, members)
+}
+
+// setTeams creates the group of each team, with the members at its position.
+func (a api) setTeams(ctx context.Context, members [][]string) error {
+	return inParallel(connections, len(members), func(i int) error {
 		req := &granaryv1.SetGroupRequest{Group: fmt.Sprint("g", i), Members: members[i]}
-		return b.server.call(ctx, "GroupService/SetGroup", req, nil)
+		return a.call(ctx, "GroupService/SetGroup", req, nil)
 	})
 }
 

@@ -46,8 +46,15 @@ type peerResponse struct {
 	Bytes int64         `json:"bytes"`
 }
 
+// startPeer starts a peer whose files are removed at the end of the run.
 func (e *env) startPeer(ctx context.Context, python, name string) (*pythonPeer, error) {
 	dir := filepath.Join(e.dir, name)
+	e.onExit(func() error { return os.RemoveAll(dir) })
+	return e.startPeerIn(ctx, python, name, dir)
+}
+
+// startPeerIn starts a peer that leaves its files in dir.
+func (e *env) startPeerIn(ctx context.Context, python, name, dir string) (*pythonPeer, error) {
 	cmd := exec.CommandContext(ctx, python, "tools/peers/"+name+"_peer.py", dir)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = childproc.Attributes(syscall.SIGKILL)
@@ -60,7 +67,7 @@ func (e *env) startPeer(ctx context.Context, python, name string) (*pythonPeer, 
 	}
 
 	stop := sync.OnceValue(func() error { return errors.Join(in.Close(), cmd.Wait()) })
-	e.onExit(func() error { return errors.Join(stop(), os.RemoveAll(dir)) })
+	e.onExit(stop)
 	return &pythonPeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out), stop: stop}, nil
 }
 

@@ -77,8 +77,10 @@ func (s *server) user(subject string) (api, error) {
 func (s *server) name() string { return filepath.Base(s.dir) }
 
 // hasData reports whether an earlier run or start has left its folder.
-func (s *server) hasData() bool {
-	_, err := os.Stat(s.dir)
+func (s *server) hasData() bool { return exists(s.dir) }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
 	return err == nil
 }
 
