@@ -31,7 +31,7 @@ type coldBench struct {
 	docs, python, model string
 	chunks, deletions   []int
 	stores, searches    []string
-	runs                int
+	runs, compared      int
 	copyEachRun         bool
 
 	env      *env
@@ -58,6 +58,8 @@ func coldMode(fs *flag.FlagSet) measurement {
 		"the kinds of first search, of which only plain is compared with LanceDB and repeated after deletions")
 	fs.StringVar(&b.model, "model", serviceModel, modelUsage+"; only service is compared with LanceDB")
 	intVar(fs, &b.runs, "runs", 3, 1, "first searches in each stage, each in a new process")
+	intVar(fs, &b.compared, "compare", 50, 0,
+		"queries whose keyword and semantic hits are compared between a cold index and the loaded one; 0 skips that")
 	fs.BoolVar(&b.copyEachRun, "copy-each-run", true,
 		"after deletions, give each first search its own copy of the store, in case a search repairs the stored index")
 	return b.run
@@ -132,7 +134,8 @@ func (b *coldBench) measureSize(ctx context.Context, c coldCorpus) error {
 	return nil
 }
 
-// measureStore measures each kind of first search on the imported store, and then the plain one after deletions.
+// measureStore measures each kind of first search and the quality of cold searches on the imported store, and then the
+// plain search after deletions.
 func (b *coldBench) measureStore(ctx context.Context, store *coldStore, peer firstSearch) error {
 	deleted := 0
 	for _, n := range b.deletions {
@@ -160,6 +163,12 @@ func (b *coldBench) measureStore(ctx context.Context, store *coldStore, peer fir
 			b.reportSearch(store, "before deletions", search, peer, "–")
 		} else {
 			b.reportSearch(store, kind.title, search, firstSearch{}, "–")
+		}
+	}
+
+	if b.compared > 0 {
+		if err := store.compareWithLoaded(ctx, b.compared); err != nil {
+			return err
 		}
 	}
 
