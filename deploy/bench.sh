@@ -65,7 +65,7 @@ lancedb() {
 	"$bench" lancedb -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -python "$(lancedb_python)"
 }
 
-# large needs the same folder.
+# large needs the same folder. Its arguments are further flags.
 large() {
 	if [ -z "${GRANARY_BENCH_DOCS:-}" ]; then
 		echo "bench: the large knowledge base is left out; set GRANARY_BENCH_DOCS to a folder of Markdown files" >&2
@@ -74,7 +74,7 @@ large() {
 
 	local chunks=100000
 	[ -z "${BENCH_LARGE:-}" ] || chunks=2000000
-	"$bench" large -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -chunks "$chunks"
+	"$bench" large -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -chunks "$chunks" "$@"
 }
 
 # cold needs that folder, and Python with pip for LanceDB.
@@ -188,6 +188,7 @@ part p14 replicas
 part p21 workers
 part p23 large
 part p25 cold
+part p25 large -index-memory-share 0.25 -steps import,search,users
 part memory "$bench" memory -granary "$granary"
 part browse gobench "100,000 documents with 4 headings and 4 metadata keys each; without the gateway" ./internal/search '^BenchmarkL5_Browse$' 500x
 part shop gobench "100,000 products, three facets; without the gateway" ./internal/search '^BenchmarkL7_ResultsPage$' 500x

@@ -30,6 +30,7 @@ type largeBench struct {
 	docs              string
 	chunks, questions int
 	steps             []string
+	limit             indexLimit
 
 	server    *server
 	documents []string // repeated until there are enough chunks
@@ -42,10 +43,15 @@ func largeMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &b.chunks, "chunks", 200_000, 1, "the documents are repeated until there are this many chunks")
 	intVar(fs, &b.questions, "questions", 1000, 1, "for each kind of search")
 	choicesVar(fs, &b.steps, "steps", []string{"import", "start", "search", "users", "erase"}, "the steps to run")
+	b.limit.defineFlags(fs)
 	return b.run
 }
 
 func (b *largeBench) run(ctx context.Context, e *env) error {
+	if b.limit.share > 0 && b.limit.bytes > 0 {
+		return errors.New("-index-memory and -index-memory-share cannot be combined")
+	}
+
 	files, err := readMarkdown(b.docs, math.MaxInt)
 	if err != nil {
 		return err
@@ -58,8 +64,16 @@ func (b *largeBench) run(ctx context.Context, e *env) error {
 		return err
 	}
 
+	if err := runSteps(ctx, b.steps, []documentsStep{{"import", b.ingest}}); err != nil {
+		return err
+	}
+	if b.limit.isSet() {
+		if err := b.limitIndexMemory(ctx); err != nil {
+			return err
+		}
+	}
+
 	return runSteps(ctx, b.steps, []documentsStep{
-		{"import", b.ingest},
 		{"start", b.restart},
 		{"search", b.searchAsAdmin},
 		{"users", b.searchAsUsers},
@@ -110,8 +124,13 @@ func joinIntoDocuments(files []string, size int) (documents []string) {
 
 func (b *largeBench) row(ctx context.Context, workload, format string, args ...any) error {
 	k, err := b.server.state(ctx)
-	row(workload, fmt.Sprintf(format, args...), "–", "–", fmt.Sprintf("%d chunks in %d documents, %d distinct; %s",
-		k.GetChunkCount(), readyDocuments(k), len(b.documents), machine()))
+	setting := fmt.Sprintf("%d chunks in %d documents, %d distinct; %s",
+		k.GetChunkCount(), readyDocuments(k), len(b.documents), machine())
+	if b.limit.isSet() {
+		setting = b.limit.String() + "; " + setting
+	}
+
+	row(workload, fmt.Sprintf(format, args...), "–", "–", setting)
 	return err
 }
 
@@ -235,12 +254,26 @@ func (b *largeBench) measureSearches(
 	mode granaryv1.SearchMode,
 	callers ...api,
 ) error {
+	var load loadResult
 	sent := 0
-	load, err := underLoad(1, b.questions, b.server.cpu, func() error {
-		sent++
-		return b.search(ctx, callers[sent%len(callers)], mode)
-	})
-	if err != nil {
+	sendAll := func() (err error) {
+		load, err = underLoad(1, b.questions, b.server.cpu, func() error {
+			sent++
+			return b.search(ctx, callers[sent%len(callers)], mode)
+		})
+		return err
+	}
+
+	if b.limit.isSet() {
+		memory, err := b.server.watchMemory(ctx, sendAll)
+		if err != nil {
+			return err
+		}
+		return b.row(ctx, "P25: "+name+", with limited index memory", "p50 %s, p99 %s, %s CPU; %s",
+			ms(load.p50), ms(load.p99), ms(load.cpu), memory)
+	}
+
+	if err := sendAll(); err != nil {
 		return err
 	}
 	return b.row(ctx, "P23: "+name, "p50 %s, p99 %s, %s CPU; %s resident",

@@ -11,7 +11,7 @@
 //	lancedb    P11, P22: CPU time of searches over real documentation, compared with LanceDB and Tantivy
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
 //	documents  P15 to P17: import, start, search and erasure with many small documents, compared with LanceDB
-//	large      P23 start, search and erasure with millions of chunks in long, real documents
+//	large      P23 start, search and erasure with millions of chunks in long, real documents; P25 with little memory
 //	cold       P25 the first search of a knowledge base, before and after deletions, compared with LanceDB
 //	replicas   P14 searches of one knowledge base on one node and with replicas, and its first hit after a kill
 //	bulk       P18 CPU time and embedding requests of reindex, restore and mass deletion, compared with the import
