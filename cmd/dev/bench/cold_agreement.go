@@ -129,8 +129,13 @@ func describeAgreement(queries []string, cold, loaded []bothRankings) string {
 		wanted += len(loaded[i].semantic)
 	}
 
-	return fmt.Sprintf("keyword: %d of %d have identical hits and scores, %d have equal scores; semantic: overlap@10 %.3f",
-		identical, len(queries), equalScores, float64(shared)/float64(wanted))
+	return fmt.Sprintf(
+		"keyword: %d of %d have identical hits and scores, %d have equal scores; semantic: overlap@10 %.3f",
+		identical,
+		len(queries),
+		equalScores,
+		float64(shared)/float64(wanted),
+	)
 }
 
 func isSameHit(a, b *granaryv1.Hit) bool {

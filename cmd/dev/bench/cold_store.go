@@ -31,7 +31,7 @@ type coldStore struct {
 	fleet       *fleet // nil with the embedded store
 
 	original *server // never loses a document, so that later runs can reuse it
-	erasing   *server // a copy of the original, in which documents are deleted
+	erasing  *server // a copy of the original, in which documents are deleted
 	copy     *server // a copy of that, for one search
 
 	documents, chunks int // after the import
@@ -54,7 +54,7 @@ func (e *env) newColdStore(ctx context.Context, name, model string, c coldCorpus
 		dir:      filepath.Join(e.dir, folder),
 		corpus:   c,
 		original: e.newServer(filepath.Join(folder, "original"), settings),
-		erasing:   e.newServer(filepath.Join(folder, "erasing"), settings),
+		erasing:  e.newServer(filepath.Join(folder, "erasing"), settings),
 		copy:     e.newServer(filepath.Join(folder, "copy"), settings),
 	}
 	if s.original.hasData() && !s.isImported() {

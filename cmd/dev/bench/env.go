@@ -107,12 +107,16 @@ func intsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, u
 // optionalIntsVar is like intsVar, but also accepts "" and "none" for an empty list.
 func optionalIntsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, usage string) {
 	*p = value
-	fs.Func(name, fmt.Sprintf("%s, comma-separated, or none (default %v)", usage, value), func(list string) (err error) {
-		if *p = nil; list != "" && list != "none" {
-			*p, err = parseAllAtLeast(list, lowest)
-		}
-		return err
-	})
+	fs.Func(
+		name,
+		fmt.Sprintf("%s, comma-separated, or none (default %v)", usage, value),
+		func(list string) (err error) {
+			if *p = nil; list != "" && list != "none" {
+				*p, err = parseAllAtLeast(list, lowest)
+			}
+			return err
+		},
+	)
 }
 
 // choicesVar defines a flag for a comma-separated list of some of the choices. The default is all of them.

@@ -42,11 +42,15 @@ func (l *indexLimit) defineFlags(fs *flag.FlagSet) {
 		return nil
 	})
 
-	fs.Func("index-memory", "after the import, restart with this memory.indexes, such as 400MiB", func(text string) error {
-		mebibytes, err := parseAtLeast(strings.TrimSuffix(text, "MiB"), minIndexMiB)
-		l.bytes = int64(mebibytes) << 20
-		return err
-	})
+	fs.Func(
+		"index-memory",
+		"after the import, restart with this memory.indexes, such as 400MiB",
+		func(text string) error {
+			mebibytes, err := parseAtLeast(strings.TrimSuffix(text, "MiB"), minIndexMiB)
+			l.bytes = int64(mebibytes) << 20
+			return err
+		},
+	)
 }
 
 func (l *indexLimit) isSet() bool { return l.share > 0 || l.bytes > 0 }
