@@ -15488,7 +15488,9 @@ components:
           description: The embedding model that serves searches.
           type: string
         loaded:
-          description: Whether the index is in memory. If not, the next search loads it, and the fields below are 0.
+          description: |-
+            Whether the index is open on its node. If not, the next search opens it, and memoryBytes,
+            segments, deadChunks and unloadedChunks are 0.
           type: boolean
         memoryBytes:
           type: string
@@ -15506,6 +15508,12 @@ components:
           description: |-
             Number of embeddedChunks that wait for a local model. Until then, semantic search finds them
             with the built-in model.
+          type: string
+          format: int64
+        unloadedChunks:
+          description: |-
+            Number of chunks whose terms and vectors searches read from the store. It falls to 0 once a
+            large index is busy, if the node has the memory for it.
           type: string
           format: int64
     InvalidateCacheRequest:

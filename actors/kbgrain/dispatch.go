@@ -232,9 +232,16 @@ func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 
-	if slices.Contains(keys, kbindex.WakeHandOver) {
+	var upgrade func() error
+	switch {
+	case slices.Contains(keys, kbindex.WakeHandOver):
+		upgrade = g.ensureWork().index.HandOverRescoringVectors
+	case slices.Contains(keys, kbindex.WakeConversion):
+		upgrade = g.ensureWork().index.ConvertShards
+	}
+	if upgrade != nil {
 		reply := wire.DoneReply()
-		if err := g.ensureWork().index.HandOverRescoringVectors(); err != nil {
+		if err := upgrade(); err != nil {
 			reply = wire.ErrorReply(err)
 		}
 		c.Reply(reply, nil)

@@ -18,7 +18,7 @@ const (
 // run reserves memory, waits for a slot in the node's queue of loads, and then loads the index.
 func (l *loader) run(ctx context.Context) error {
 	if l.engine == nil && !l.continuePreload(ctx) {
-		admission, err := l.cfg.Memory.Admit(ctx, l.demand())
+		admission, err := l.cfg.Memory.Admit(ctx, l.demandOfLoad(ctx))
 		if err != nil {
 			return err
 		}
@@ -49,6 +49,22 @@ func (l *loader) demand() search.Demand {
 	d.IsReplica = l.isReplica != nil && l.isReplica()
 	if !l.externalVectors {
 		d.Dimensions = l.model.EstimateDimensions()
+	}
+	return d
+}
+
+// demandOfLoad is the demand without the chunks that will be read in place.
+func (l *loader) demandOfLoad(ctx context.Context) search.Demand {
+	d := l.demand()
+	if !l.useSnapshot || l.cfg.Memory == nil || l.chunks < int64(l.cfg.largeIndex()) {
+		return d
+	}
+
+	shards, _, _ := shardStore{l.cfg.Store, l.fence}.list(ctx) // the load reports an error
+	for _, s := range shards {
+		if s.isInBlocks() {
+			d.InPlace = min(d.Chunks, d.InPlace+int64(s.chunks))
+		}
 	}
 	return d
 }

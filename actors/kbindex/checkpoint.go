@@ -175,7 +175,7 @@ func (m *Manager) needsCheckpoint(ix *index, sharded bool) bool {
 	if sharded {
 		limit = max(1, limit/staleShare)
 	}
-	return m.backlog.isDue || ix.unsavedChunks() >= limit
+	return m.backlog.isDue || m.needsConversion(ix) || ix.unsavedChunks() >= limit
 }
 
 // isTimeForCheckpoint reports whether a checkpoint that is needed should wait no longer. isUnchanged says that no

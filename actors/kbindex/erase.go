@@ -71,7 +71,15 @@ type erasure struct {
 // never be called.
 func (m *Manager) Erase(docs []Deleted, done func(error)) {
 	e := &erasure{m: m, docs: docs, done: done, scope: m.scope(), fence: m.core.Fence()}
-	shards := &shardEraser{store: shardStore{m.cfg.Store, e.fence}, turn: m.shardsTurn, memory: m.cfg.Memory}
+	shards := &shardEraser{
+		store:  shardStore{m.cfg.Store, e.fence},
+		turn:   m.shardsTurn,
+		memory: m.cfg.Memory,
+		source: &blockSource{cfg: m.cfg, id: e.fence.Identity},
+	}
+	if m.serving != nil {
+		shards.engine = m.serving.engine
+	}
 
 	var hasSnapshot bool
 	e.run(func(ctx context.Context) error {
@@ -202,7 +210,7 @@ func (e *erasure) finish() {
 
 // noteMissing records that the store lacks some of the index, and writes it again if a search would notice.
 func (m *Manager) noteMissing() {
-	if m.serving != nil {
+	if m.dropIfUnreadable(); m.serving != nil {
 		m.serving.changes++
 	}
 

@@ -76,6 +76,7 @@ func newIndex(model *models.Model, vectors string) *index {
 
 // selectFor points a search at the index and its caches.
 func (ix *index) selectFor(t *retrieval.Target, c *cache.Cache, id storeapi.Identity) {
+	ix.engine.CountSearch()
 	t.Index, t.Engine = &ix.Index, ix.engine
 	t.Results, t.Texts = ix.resultCache(c, id), ix.textCache(c, id)
 }

@@ -30,6 +30,7 @@ type loader struct {
 	earlier         *loader             // of the preload, while this load continues it
 	onEvict         func(*search.Index) // see [search.Options]
 	isReplica       func() bool         // likewise
+	damagedShards   []string            // names of those that it must not open
 
 	// Inputs that the load updates. If engine is nil, the load creates both.
 	engine *search.Index

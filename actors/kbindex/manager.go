@@ -86,6 +86,9 @@ type Manager struct {
 	backlog   saveBacklog
 	handOver  handOverRequest
 
+	conversion    conversionRequest
+	damagedShards []string // names of those that an index has lost; loads rebuild them
+
 	rescoringVersion int64
 }
 
@@ -141,6 +144,7 @@ func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 		h.MemoryBytes = stats.Bytes
 		h.Segments = int32(stats.Segments)
 		h.DeadChunks = int64(stats.DeadChunks)
+		h.UnloadedChunks = int64(stats.InPlace)
 	}
 }
 
@@ -180,11 +184,12 @@ func (m *Manager) Close() {
 	m.closed = true
 }
 
-// dropIfUnreadable drops the serving index if reading its vectors from disk has failed.
+// dropIfUnreadable drops the serving index if it has lost spilled vectors or a stored shard.
 func (m *Manager) dropIfUnreadable() {
 	if ix := m.serving; ix != nil && ix.ready {
 		if err := ix.engine.View().Err(); err != nil {
 			m.core.Log().Error("index is unreadable and will be reloaded", "error", err)
+			m.damagedShards = append(m.damagedShards, ix.engine.View().LostShards()...)
 			m.Drop()
 		}
 	}

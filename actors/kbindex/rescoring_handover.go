@@ -106,7 +106,7 @@ func (b *backfill) handOverCurrent(ctx context.Context, view *search.View, docs 
 			return !view.HasRescoringVectors(d.ID) || !b.ix.isCurrent(d)
 		})
 
-		vectors, err := b.rowsFromIndex(ctx, view, docs)
+		vectors, err := b.rowsFromIndex(ctx, view.ReadWith(search.NewBulkReader(ctx)), docs)
 		if err == nil {
 			err = b.store(ctx, vectors, docs...)
 		}

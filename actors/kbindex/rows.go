@@ -74,9 +74,9 @@ func (l *loader) readSmall(ctx context.Context, docs []*kb.Document) (map[*kb.Do
 		switch own, rest := rows[d.Live.Attempt], vectors[d.Live.Model]; {
 		case own == nil:
 		case l.needsVectors(d):
-			out[d], vectors[d.Live.Model] = l.segmentDoc(d, own, rest[:len(own)], rescoring), rest[len(own):]
+			out[d], vectors[d.Live.Model] = l.segmentDoc(ctx, d, own, rest[:len(own)], rescoring), rest[len(own):]
 		default:
-			out[d] = l.segmentDoc(d, own, nil, nil)
+			out[d] = l.segmentDoc(ctx, d, own, nil, nil)
 		}
 	}
 	return out, nil
@@ -134,7 +134,7 @@ func (l *loader) withVectors(
 	if l.needsVectors(d) {
 		embeddings, err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, d.Live.Model, rows)
 	}
-	return l.segmentDoc(d, rows, embeddings, rescoring), err
+	return l.segmentDoc(ctx, d, rows, embeddings, rescoring), err
 }
 
 func (l *loader) needsVectors(d *kb.Document) bool {
@@ -142,6 +142,7 @@ func (l *loader) needsVectors(d *kb.Document) bool {
 }
 
 func (l *loader) segmentDoc(
+	ctx context.Context,
 	d *kb.Document,
 	rows []storeapi.Chunk,
 	embeddings []pipeline.Embedding,
@@ -159,8 +160,10 @@ func (l *loader) segmentDoc(
 	if l.needsRescoringVectors(d) {
 		doc.RescoringVectors = rescoring.vectorsOf(rows, l.model.Rescorer)
 	}
-	if doc.RescoringVectors == nil && l.rescored != nil {
-		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)
+	if doc.RescoringVectors == nil && l.rescored != nil && l.rescored.HasRescoringVectors(d.ID) {
+		// If they cannot be read, the backfill computes them again.
+		view := l.rescored.ReadWith(search.NewBlockReader(ctx))
+		doc.RescoringVectors = view.RescoringVectors(d.ID, d.Live.Attempt)
 	}
 	return doc
 }

@@ -78,7 +78,7 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 		return
 	}
 
-	// Even an unchanged index checks its shards, because re-encryption may have removed them since its load.
+	// Even an unchanged index checks its shards, because an erasure may have removed one since its load.
 	if isSharded := ix.shards.inUse && m.usesShards(ix); ix.changes == 0 && !isSharded {
 		m.settleBacklog(m.committedBacklog())
 		done()

@@ -96,7 +96,7 @@ func (m *Manager) startLoad(wanted selection) {
 	ix.cancel, ix.ready = cancel, false
 	l := m.newLoader(ix.model, wanted)
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
-	l.shards.inUse = ix.shards.inUse
+	l.shards.inUse, l.damagedShards = ix.shards.inUse, m.damagedShards
 	l.useSnapshot = ix.engine == nil && m.host.State().UID() != ""
 	l.preload, m.preload = m.preload, nil
 	go func() {
@@ -126,6 +126,7 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, err error)
 		ix.hasRescoringRows = l.hasRescoringRows
 	}
 	ix.engine, ix.loaded, ix.shards.inUse = l.engine, l.loaded, l.shards.inUse
+	ix.shards.hasPaged = ix.shards.hasPaged || l.shards.hasPaged
 	ix.shards.markDirty(l.shards.dirty...)
 	for id, key := range l.corrupt {
 		// Missing rows are expected for a document that has changed since the load began.

@@ -206,10 +206,17 @@ func (m *Manager) demote(old *index) {
 	}
 	// An index that was first loaded while the switch was being committed has the model of the new generation.
 	matches := gen != nil && old.Model == m.cfg.Models.Named(gen.Model).Name() && old.Vectors == gen.Vectors
-	if old.engine == nil || !old.ready || !matches || old.engine.View().Stats().Chunks > maxStandbyChunks {
+	if old.engine == nil || !old.ready || !matches {
 		old.close()
 		return
 	}
+
+	// The shards that it reads in place are about to be overwritten by the new generation.
+	if view := old.engine.View(); view.ReadsInPlace() || view.Stats().Chunks > maxStandbyChunks {
+		old.close()
+		return
+	}
+
 	kept := newIndex(old.model, old.Vectors)
 	kept.engine, kept.loaded = old.engine, old.loaded
 	m.standby = &generationIndex{generation: *gen, ix: kept}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +17,9 @@ import (
 // A large index is stored in shards instead of one snapshot. A shard has documents that were created
 // one after another, so a save writes only what changed. [search.Shard] describes the format.
 //
-// The store has a value for the head of a shard, and one for each page. The head is written last. Values that do not
-// make a complete shard are leftovers of an interrupted write or removal, or of re-encryption.
+// The store has a value for the root of a shard, its blocks, and a marker for those. Before format 9, it had a head and
+// pages instead. The root or head is written last, and removed first. Values that do not make a complete shard are
+// leftovers of an interrupted write or removal.
 const (
 	// staleShare is the inverse of the share of changed chunks from which a shard is rewritten. Until then, a load
 	// reads them from their rows.
@@ -30,27 +32,60 @@ const (
 type storedShard struct {
 	first, last       int64 // CreatedSeq of its documents
 	documents, chunks int
-	build             uint64 // random; tells the pages of two builds apart
-	pageCount         int
-	pages             []int64 // the number of each, ascending
+	build             uint64 // random; tells the blocks or pages of two builds apart
+
+	version uint64 // random; an erasure gives the root a new one. 0: the shard has a head and pages instead
+
+	pageCount int
+	pages     []int64 // the number of each, ascending
 }
 
-const headName = "%016x-%016x-%d-%d-%016x-%d"
+const (
+	rootName     = "%016x-%016x-%d-%d-%016x-r%016x"
+	headName     = "%016x-%016x-%d-%d-%016x-%d"
+	markerPrefix = "marker-" // followed by the prefix of some blocks
+)
 
+func (s storedShard) isInBlocks() bool { return s.version != 0 }
+
+// isPaged is false also for a range that is not stored.
+func (s storedShard) isPaged() bool { return s.version == 0 && s.build != 0 }
+
+// name returns the name of the root or the head.
 func (s storedShard) name() string {
+	if s.isInBlocks() {
+		return fmt.Sprintf(rootName, s.first, s.last, s.documents, s.chunks, s.build, s.version)
+	}
 	return fmt.Sprintf(headName, s.first, s.last, s.documents, s.chunks, s.build, s.pageCount)
 }
 
+func (s storedShard) info() search.ShardInfo {
+	return search.ShardInfo{Name: s.name(), First: s.first, Last: s.last}
+}
+
+func (s storedShard) blockPrefix() string { return fmt.Sprintf("%016x-", s.build) }
+
+func (s storedShard) markerName() string { return markerPrefix + s.blockPrefix() }
+
 func (s storedShard) pageName(page int64) string { return fmt.Sprintf("%s.%016x", s.name(), page) }
 
-func (s storedShard) pageNames() (names []string) {
+// partNames returns the names of the values besides the root or the head.
+func (s storedShard) partNames() (names []string) {
+	if s.isInBlocks() {
+		return []string{s.markerName()}
+	}
+
 	for _, page := range s.pages {
 		names = append(names, s.pageName(page))
 	}
 	return names
 }
 
-func (s storedShard) names() []string { return append([]string{s.name()}, s.pageNames()...) }
+func (s storedShard) names() []string { return append([]string{s.name()}, s.partNames()...) }
+
+func (s storedShard) overlaps(other storedShard) bool {
+	return s.first <= other.last && other.first <= s.last
+}
 
 func (s storedShard) has(created int64) bool { return s.first <= created && created <= s.last }
 
@@ -69,7 +104,7 @@ func (st shardStore) list(ctx context.Context) (shards []storedShard, leftovers 
 		head, page, isPage := strings.Cut(name, ".")
 		if number, err := strconv.ParseInt(page, 16, 64); isPage && head == current && err == nil {
 			shards[len(shards)-1].pages = append(shards[len(shards)-1].pages, number)
-		} else if s, ok := parseHeadName(name); ok && !isPage {
+		} else if s, ok := parseShardName(name); ok && !isPage {
 			shards, current = append(shards, s), name
 		} else {
 			leftovers = append(leftovers, name)
@@ -81,10 +116,19 @@ func (st shardStore) list(ctx context.Context) (shards []storedShard, leftovers 
 		}
 		return len(s.pages) != s.pageCount
 	})
+
+	markers := make(map[string]bool, len(shards))
+	for _, s := range shards {
+		markers[s.markerName()] = s.isInBlocks()
+	}
+	leftovers = slices.DeleteFunc(leftovers, func(name string) bool { return markers[name] })
 	return shards, leftovers, err
 }
 
-func parseHeadName(name string) (s storedShard, ok bool) {
+func parseShardName(name string) (s storedShard, ok bool) {
+	if _, err := fmt.Sscanf(name, rootName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.version); err == nil {
+		return s, true
+	}
 	_, err := fmt.Sscanf(name, headName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.pageCount)
 	return s, err == nil
 }
@@ -135,27 +179,44 @@ func (st shardStore) readPage(ctx context.Context, s storedShard, into *search.S
 	return into.ReadPage(page, value)
 }
 
-// putPages stores all pages of a shard under the names of s, each in a commit of its own.
-func (st shardStore) putPages(ctx context.Context, s storedShard, shard *search.Shard) error {
+// putPages stores the pages of a new build of s, each in a commit of its own, and returns its head.
+func (st shardStore) putPages(ctx context.Context, s *storedShard, shard *search.Shard) (head []byte, err error) {
+	s.build, s.pageCount, s.pages = rand.Uint64(), shard.Pages(), nil
+
 	for page := range shard.Pages() {
+		s.pages = append(s.pages, int64(page))
 		put := map[string][]byte{s.pageName(int64(page)): shard.EncodePage(page)}
 		if err := st.change(ctx, storeapi.ShardChange{Put: put}); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return shard.EncodeHead(), nil
 }
 
 func (st shardStore) change(ctx context.Context, c storeapi.ShardChange) error {
 	return st.store.ChangeIndexShards(ctx, st.fence, c)
 }
 
-// remove deletes values in order, a few in each commit so that other writes need not wait. It works on a full disk.
+// remove deletes values in order, a few in each commit so that other writes need not wait. A marker goes after its
+// blocks. It works on a full disk.
 func (st shardStore) remove(ctx context.Context, names []string) error {
-	for some := range slices.Chunk(names, 4) {
-		if err := st.change(ctx, storeapi.ShardChange{Remove: some}); err != nil {
+	const valuesPerCommit = 4
+
+	for len(names) > 0 {
+		if prefix, isMarker := strings.CutPrefix(names[0], markerPrefix); isMarker {
+			if err := st.store.DeleteIndexBlocks(ctx, st.fence, prefix); err != nil {
+				return err
+			}
+		}
+
+		n := 1
+		for n < min(len(names), valuesPerCommit) && !strings.HasPrefix(names[n], markerPrefix) {
+			n++
+		}
+		if err := st.change(ctx, storeapi.ShardChange{Remove: names[:n]}); err != nil {
 			return err
 		}
+		names = names[n:]
 	}
 	return nil
 }
@@ -189,8 +250,9 @@ func (m *Manager) committedGeneration() string {
 
 // shardState relates an index to its stored shards.
 type shardState struct {
-	inUse bool    // the index is stored in shards
-	dirty []int64 // CreatedSeq of the documents that the shards lack or have outdated; only while inUse
+	inUse    bool    // the index is stored in shards
+	hasPaged bool    // some of them are not in blocks
+	dirty    []int64 // CreatedSeq of the documents that the shards lack or have outdated; only while inUse
 }
 
 func (s *shardState) markDirty(created ...int64) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
+	"maps"
 	"slices"
 
 	"golang.org/x/sync/semaphore"
@@ -13,17 +13,23 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/blocks"
 )
 
-// maxPagesInPlace is how many pages an erasure replaces in the commit of their head. With more, that commit would keep
-// the writes of other tenants waiting, so all pages are written under new names first.
-const maxPagesInPlace = 8
+// These limit the vectors that an erasure replaces in the commit of their root or head. With more, that commit would
+// keep the writes of other tenants waiting, so the whole shard is written under new names first.
+const (
+	maxVectorBytesInPlace = 4 << 20
+	maxPagesInPlace       = 8
+)
 
 // shardEraser removes documents from the stored shards. It needs no index in memory, and runs off the mailbox.
 type shardEraser struct {
 	store  shardStore
 	turn   *semaphore.Weighted
 	memory *search.Memory
+	source *blockSource
+	engine *search.Index // that may be reading the shards in place; may be nil
 
 	// Results.
 	found      int  // shards that the store had
@@ -78,7 +84,11 @@ func (e *shardEraser) eraseFromAll(ctx context.Context, docs []Deleted, isLast b
 			return err
 		}
 
-		err := e.rewrite(ctx, s, ids)
+		rewrite := e.rewritePages
+		if s.isInBlocks() {
+			rewrite = e.rewriteBlocks
+		}
+		err := rewrite(ctx, s, ids)
 		if err == nil {
 			continue
 		}
@@ -91,6 +101,7 @@ func (e *shardEraser) eraseFromAll(ctx context.Context, docs []Deleted, isLast b
 			return err
 		}
 		e.hasDeleted = true
+		e.reopen(ctx)
 	}
 	return nil
 }
@@ -110,8 +121,49 @@ func idsBetween(docs []Deleted, first, last int64) (ids []string) {
 	return ids
 }
 
-// rewrite replaces a shard by one without some documents, atomically.
-func (e *shardEraser) rewrite(ctx context.Context, s storedShard, ids []string) error {
+// reopen has the open index follow a change, which also drops the cached blocks of the old shard. If that fails, the
+// next search that misses them does it.
+func (e *shardEraser) reopen(ctx context.Context) {
+	if e.engine != nil {
+		_ = e.engine.ReopenShards(ctx)
+	}
+}
+
+// rewriteBlocks replaces a shard by one without some documents, atomically.
+func (e *shardEraser) rewriteBlocks(ctx context.Context, s storedShard, ids []string) error {
+	shard, err := e.source.readRoot(ctx, s)
+	if err != nil || !shard.DropAll(ids) {
+		return err
+	}
+	if shard.IsEmpty() {
+		return e.store.remove(ctx, s.names())
+	}
+	defer e.memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
+
+	if shard.VectorBytesToRewrite() > maxVectorBytesInPlace {
+		if shard, err = shard.ReadRemaining(ctx); err != nil {
+			return err
+		}
+		return e.rebuild(ctx, s, shard)
+	}
+
+	change := storeapi.ShardChange{Remove: []string{s.name()}, PutBlocks: make(map[string][]byte)}
+	root, obsolete, err := shard.WriteChanges(ctx, blocks.NewWriter(s.blockPrefix(), func(some map[string][]byte) error {
+		maps.Copy(change.PutBlocks, some)
+		return nil
+	}))
+	if err != nil {
+		return err
+	}
+
+	s.version = newVersion()
+	change.Put, change.RemoveBlocks = map[string][]byte{s.name(): root}, obsolete
+	defer e.reopen(ctx)
+	return e.store.change(ctx, change)
+}
+
+// rewritePages is like rewriteBlocks, for a shard with a head and pages.
+func (e *shardEraser) rewritePages(ctx context.Context, s storedShard, ids []string) error {
 	shard, err := e.store.readHead(ctx, s)
 	if err != nil {
 		return err
@@ -150,19 +202,24 @@ func (e *shardEraser) rewrite(ctx context.Context, s storedShard, ids []string) 
 	return e.store.change(ctx, storeapi.ShardChange{Put: put})
 }
 
-// rebuild stores a shard under new names, a page at a time, and switches to it with the commit of its head.
+// rebuild stores a shard under new names, a part at a time, and switches to it with the commit of its root or head.
 func (e *shardEraser) rebuild(ctx context.Context, old storedShard, shard *search.Shard) error {
 	defer e.memory.AddGarbage(int64(old.chunks) * buildBytesPerChunk)
 
-	next := old
-	next.build = rand.Uint64()
-	if err := e.store.putPages(ctx, next, shard); err != nil {
+	next, put := old, e.store.putPages
+	if old.isInBlocks() {
+		put = e.store.putBlocks
+	}
+	root, err := put(ctx, &next, shard)
+	if err != nil {
 		return err
 	}
 
-	swap := storeapi.ShardChange{Remove: []string{old.name()}, Put: map[string][]byte{next.name(): shard.EncodeHead()}}
+	swap := storeapi.ShardChange{Remove: []string{old.name()}, Put: map[string][]byte{next.name(): root}}
 	if err := e.store.change(ctx, swap); err != nil {
 		return err
 	}
-	return e.store.remove(ctx, old.pageNames())
+
+	e.reopen(ctx)
+	return e.store.remove(ctx, old.partNames())
 }

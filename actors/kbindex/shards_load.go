@@ -30,12 +30,13 @@ const (
 // errOtherOwner marks a shard of another incarnation or model.
 var errOtherOwner = errors.New("the shard belongs to another index")
 
-// shardLoader reads shards into segments. It skips the documents that have changed since, so the index needs no
+// shardLoader opens shards as segments. Of one in blocks, it reads only the root. It skips the documents that have changed since, so the index needs no
 // comparison with the state afterwards.
 type shardLoader struct {
 	*loader
-	store shardStore
-	docs  *kb.Cursor
+	store  shardStore
+	source *blockSource
+	docs   *kb.Cursor
 }
 
 // shardRead is the result of reading one shard.
@@ -47,14 +48,19 @@ type shardRead struct {
 
 // readShards adds the usable shards to the loader's empty index, and sets l.present.
 func (l *loader) readShards(ctx context.Context) error {
-	s := shardLoader{loader: l, store: shardStore{l.cfg.Store, l.fence}, docs: l.wanted.view.Cursor()}
+	s := shardLoader{
+		loader: l,
+		store:  shardStore{l.cfg.Store, l.fence},
+		source: l.blockSource(),
+		docs:   l.wanted.view.Cursor(),
+	}
 	shards, _, err := s.store.list(ctx)
 	if err != nil || len(shards) == 0 {
 		return err
 	}
 
 	documents := l.wanted.view.Len()
-	l.shards.inUse = true
+	l.shards.inUse, l.shards.hasPaged = true, slices.ContainsFunc(shards, storedShard.isPaged)
 	l.loaded = make(contents, documents)
 	l.present = make([]int64, 0, documents)
 
@@ -99,7 +105,15 @@ func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Sha
 }
 
 func (s *shardLoader) readOnce(ctx context.Context, stored storedShard) (*search.Shard, error) {
-	shard, err := s.store.readHead(ctx, stored)
+	if slices.Contains(s.damagedShards, stored.name()) {
+		return nil, storeapi.ErrCorrupt
+	}
+
+	open := s.store.readHead
+	if stored.isInBlocks() {
+		open = s.source.readRoot
+	}
+	shard, err := open(ctx, stored)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -32,6 +31,11 @@ type shardWriter struct {
 	chunks int           // in a shard, usually
 
 	isIngesting bool
+	inBlocks    bool // false until the upgrade to format 9 is finished
+
+	// Shards whose root or head is not stored yet, and those values by name. See [shardWriter.commit].
+	written []storedShard
+	roots   map[string][]byte
 }
 
 const (
@@ -58,6 +62,7 @@ func (m *Manager) writeShards(s *saveJob) {
 		chunks: m.cfg.chunksPerShard(ix.engine.View()),
 
 		isIngesting: m.host.Ingesting(),
+		inBlocks:    m.cfg.Allows(kb.FeatureShardBlocks),
 	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
 	w.hasRescoringRows = ix.hasRescoringRows
@@ -71,6 +76,7 @@ func (m *Manager) writeShards(s *saveJob) {
 		}
 		m.host.Post(func() {
 			ix.shards.markDirty(left...)
+			ix.shards.hasPaged = !w.inBlocks || err != nil && before.hasPaged
 			if errors.Is(err, errInterrupted) {
 				s.changes, s.backlog, err = 0, 0, nil
 			}
@@ -108,11 +114,24 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 	if w.stored, err = w.store.listForChange(ctx); err != nil {
 		return dirty, err
 	}
+
+	// The shards that it reads in place must be those that it is about to replace.
+	if err := w.source.ReopenShards(ctx); err != nil {
+		return dirty, err
+	}
+
+	for _, s := range w.stored {
+		if w.needsConversion(s) {
+			dirty = append(dirty, s.first)
+		}
+	}
 	dirty = slices.Compact(slices.Sorted(slices.Values(append(dirty, w.gaps()...))))
+
 	for len(dirty) > 0 {
 		part, lacking := w.rangeAround(dirty[0])
 		n, _ := slices.BinarySearch(dirty, part.last+1)
-		if stale := max(w.chunksOf(dirty[:n]), lacking, w.surplus(part)); stale*staleShare < part.chunks {
+		stale := max(w.chunksOf(dirty[:n]), lacking, w.surplus(part))
+		if stale*staleShare < part.chunks && !w.needsConversion(part) {
 			left = append(left, dirty[:n]...)
 		} else if next, err := w.writeRange(ctx, w.withoutUnfinished(part)); err != nil {
 			written, _ := slices.BinarySearch(dirty, next)
@@ -122,6 +141,8 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 	}
 	return left, w.cfg.Store.SaveIndex(ctx, w.fence, nil) // a load would prefer a snapshot from before the shards
 }
+
+func (w *shardWriter) needsConversion(s storedShard) bool { return w.inBlocks && s.isPaged() }
 
 // chunksOf counts the chunks of some documents. One that is in no shard any more counts as one.
 func (w *shardWriter) chunksOf(created []int64) (chunks int) {
@@ -143,7 +164,7 @@ func (w *shardWriter) surplus(s storedShard) int {
 	return s.chunks
 }
 
-// gaps returns the first document of each range that has no shard, for instance after re-encryption.
+// gaps returns the first document of each range that has no shard, for instance after a restore.
 func (w *shardWriter) gaps() (created []int64) {
 	from := int64(0)
 	for _, next := range append(slices.Clip(w.stored), storedShard{first: math.MaxInt64}) {
@@ -208,6 +229,11 @@ func (w *shardWriter) withoutUnfinished(part storedShard) storedShard {
 	if omitted >= w.chunks/2 || finished.last < part.first {
 		return part
 	}
+
+	// A stored shard is replaced whole.
+	if n := len(w.stored); n > 0 && finished.last < w.stored[n-1].last {
+		return part
+	}
 	return finished
 }
 
@@ -226,6 +252,8 @@ func (w *shardWriter) writeRange(ctx context.Context, part storedShard) (next in
 		total += shardedChunks(d)
 	}
 	shards := max(1, (total+usual*3/4)/usual)
+
+	next = part.first
 	s, docs := storedShard{first: part.first}, []*kb.Document(nil)
 	for d := range view.All {
 		chunks := shardedChunks(d)
@@ -236,19 +264,34 @@ func (w *shardWriter) writeRange(ctx context.Context, part storedShard) (next in
 		// A long document starts a new shard, so that erasing a short one does not rewrite it.
 		if s.chunks*shards >= total || chunks >= usual && len(docs) > 0 {
 			if err := w.write(ctx, s, docs); err != nil {
-				return s.first, err
+				return next, err
+			}
+			if !w.splitsStoredShard(s) {
+				if err := w.commit(ctx); err != nil {
+					return next, err
+				}
+				next = s.last + 1
 			}
 			s, docs = storedShard{first: s.last + 1}, nil
 		}
 		s.last, s.documents, s.chunks, docs = d.CreatedSeq, s.documents+1, s.chunks+chunks, append(docs, d)
 	}
+
 	if len(docs) == 0 {
-		return s.first, nil
+		return next, nil
 	}
-	return s.first, w.write(ctx, s, docs)
+	if err := w.write(ctx, s, docs); err != nil {
+		return next, err
+	}
+	return next, w.commit(ctx)
 }
 
-// write stores one shard in place of those that it overlaps.
+// splitsStoredShard reports whether a stored shard goes on after the end of a new one.
+func (w *shardWriter) splitsStoredShard(s storedShard) bool {
+	return slices.ContainsFunc(w.stored, func(old storedShard) bool { return old.has(s.last) && old.last > s.last })
+}
+
+// write cuts a shard out of the index, and stores all of it but its root or head.
 func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Document) error {
 	if w.stop.Load() {
 		return errInterrupted
@@ -256,19 +299,31 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 	if err := fair.Checkpoint(ctx); err != nil {
 		return err
 	}
-
-	s.build = rand.Uint64()
 	defer w.cfg.Memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
 
-	head, err := w.writePages(ctx, &s, docs)
+	shard, err := w.cut(ctx, docs)
 	if err != nil {
 		return err
 	}
-	return w.replace(ctx, s, head)
+
+	put := w.store.putPages
+	if w.inBlocks {
+		put = w.store.putBlocks
+	}
+	root, err := put(ctx, &s, shard)
+	if err != nil {
+		return err
+	}
+
+	if w.roots == nil {
+		w.roots = make(map[string][]byte)
+	}
+	w.written, w.roots[s.name()] = append(w.written, s), root
+	return nil
 }
 
-// writePages cuts a shard out of the index, stores its pages, and returns its head.
-func (w *shardWriter) writePages(ctx context.Context, s *storedShard, docs []*kb.Document) ([]byte, error) {
+// cut copies some documents of the index into a shard.
+func (w *shardWriter) cut(ctx context.Context, docs []*kb.Document) (*search.Shard, error) {
 	wanted := make([]search.ShardDocument, len(docs))
 	for i, d := range docs {
 		key := keyOf(d, w.model)
@@ -277,39 +332,46 @@ func (w *shardWriter) writePages(ctx context.Context, s *storedShard, docs []*kb
 
 	// One view for the whole save would keep the segments in memory that merges replace meanwhile. What a newer view has
 	// of a document that changed does no harm, because a load compares that document.
-	shard, err := w.source.View().CutShard(wanted, w.chunks*pageBytesPerChunk)
+	shard, err := w.source.View().ReadWith(search.NewBulkReader(ctx)).CutShard(wanted, w.chunks*pageBytesPerChunk)
+	if search.NeedsReopen(err) {
+		err = cmp.Or(w.source.ReopenShards(ctx), err) // marks the damaged shard, which the next load leaves out
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	shard.ShardLabel = search.ShardLabel{Owner: w.shardOwner(), Generation: w.generation, Revision: int64(w.revision)}
 	if w.hasRescoringRows {
 		shard.Generation += rescoringRowsMark
 	}
-
-	s.pageCount = shard.Pages()
-	for page := range shard.Pages() {
-		s.pages = append(s.pages, int64(page))
-	}
-	if err := w.store.putPages(ctx, *s, shard); err != nil {
-		return nil, err
-	}
-	return shard.EncodeHead(), nil
+	return shard, nil
 }
 
-// replace stores the head of a shard, and removes the shards that it overlaps.
-func (w *shardWriter) replace(ctx context.Context, s storedShard, head []byte) error {
-	change, pages := storeapi.ShardChange{Put: map[string][]byte{s.name(): head}}, []string(nil)
+// commit switches to the shards that were written, and removes those that they overlap. A shard that is split goes in
+// the same commit as all of its successors arrive, because an index may have its documents nowhere else.
+func (w *shardWriter) commit(ctx context.Context) error {
+	change, parts := storeapi.ShardChange{Put: w.roots}, []string(nil)
 	w.stored = slices.DeleteFunc(w.stored, func(old storedShard) bool {
-		overlaps := old.first <= s.last && s.first <= old.last
-		if overlaps {
-			change.Remove, pages = append(change.Remove, old.name()), append(pages, old.pageNames()...)
+		isReplaced := slices.ContainsFunc(w.written, old.overlaps)
+		if isReplaced {
+			change.Remove, parts = append(change.Remove, old.name()), append(parts, old.partNames()...)
 		}
-		return overlaps
+		return isReplaced
 	})
-	w.stored = append(w.stored, s)
+
+	w.stored = append(w.stored, w.written...)
 	slices.SortFunc(w.stored, func(a, b storedShard) int { return cmp.Compare(a.first, b.first) })
+	w.written, w.roots = nil, nil
+
 	if err := w.store.change(ctx, change); err != nil {
 		return err
 	}
-	return w.store.remove(ctx, pages)
+
+	// This comes before the old blocks go, so that few searches miss them.
+	if w.inBlocks {
+		if err := w.source.NoteSavedShards(ctx); err != nil {
+			return err
+		}
+	}
+	return w.store.remove(ctx, parts)
 }

@@ -156,6 +156,7 @@ func (l *loader) options() search.Options {
 		Authentic: true,
 		Evict:     l.onEvict,
 		IsReplica: l.isReplica,
+		Shards:    l.blockSource(),
 	}
 }
 

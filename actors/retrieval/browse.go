@@ -51,12 +51,22 @@ func (s *Searcher) NewBrowser(t Target) *Browser {
 
 // read calls f with the view that the caller may see. Names and metadata change in place, so it
 // fails with a retryable error if a document got another access rule meanwhile.
-func (b *Browser) read(f func(*search.View)) error {
-	t, v := &b.target, b.view
-	if t.Access.Restricted {
-		v = v.Restrict(t.Index.masksFor(&t.Access), t.Access.indexReader(t.Index, t.Index.rules()))
+func (b *Browser) read(ctx context.Context, f func(*search.View)) error {
+	t, next := &b.target, b.view
+	err := readBlocks(ctx, func() *search.Index { return t.Engine }, func(r *search.BlockReader) error {
+		v := cmp.Or(next, t.Engine.View())
+		next = nil // a repetition needs the shards that have been opened since
+
+		if t.Access.Restricted {
+			v = v.Restrict(t.Index.masksFor(&t.Access), t.Access.indexReader(t.Index, t.Index.rules()))
+		}
+		f(v.ReadWith(r))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	f(v)
+
 	if t.Access.Reader != nil && t.Index.RuleChanges.Load() != b.ruleChanges {
 		return grain.ChangedError()
 	}
@@ -72,7 +82,7 @@ func (b *Browser) Suggest(
 ) (*granaryv1.SuggestResponse, error) {
 	var found []search.Suggestion
 	var searchErr error
-	err := b.read(func(v *search.View) {
+	err := b.read(ctx, func(v *search.View) {
 		limit := int(cmp.Or(r.GetLimit(), defaultSuggestions))
 		found, searchErr = v.SuggestPopular(ctx, r.GetQuery(), f, limit, popularityOf(config))
 	})
@@ -142,7 +152,7 @@ func (b *Browser) Facets(ctx context.Context, r FacetsRequest) (*granaryv1.ListF
 	var counted search.FacetResult
 	var unknown []filter.UnknownKey
 	var matchErr error
-	err := b.read(func(v *search.View) {
+	err := b.read(ctx, func(v *search.View) {
 		if r.Text != "" {
 			q := search.Query{Text: r.Text, Filter: r.Filter, Synonyms: r.Synonyms, Texts: b.loadPassages}
 			if r.Words, matchErr = v.MatchWords(ctx, q); matchErr != nil {

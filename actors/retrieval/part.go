@@ -51,7 +51,12 @@ func (q *Query) survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.
 	if q.Part.GetStage() == nodev1.SearchStage_SEARCH_STAGE_COUNT {
 		stage = q.count
 	}
-	out, err := stage(ctx)
+
+	var out *nodev1.SearchSurvey
+	err := q.readIndex(ctx, func() (err error) {
+		out, err = stage(ctx)
+		return err
+	})
 	return &granaryv1.SearchResponse{
 		Revision:    q.target.Revision,
 		Applied:     wire.EffectiveProto(q.target.Config, q.target.ConfigVersion, q.target.TenantVersion),

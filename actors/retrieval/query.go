@@ -1,6 +1,7 @@
 package retrieval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -53,11 +54,13 @@ func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
 	q.trace.span = span
 	q.trace.stats.Trace = tracing.ID(ctx)
 
-	reply, err := q.run(ctx)
-	for errors.Is(err, errSuperseded) {
-		q.switchToSuccessor()
-		reply, err = q.run(ctx)
-	}
+	var reply *granaryv1.SearchResponse
+	err := q.readIndex(ctx, func() (err error) {
+		for reply, err = q.run(ctx); errors.Is(err, errSuperseded); reply, err = q.run(ctx) {
+			q.switchToSuccessor()
+		}
+		return err
+	})
 	q.endSpan(reply, err)
 
 	switch {
@@ -114,10 +117,12 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	}
 	defer releaseSlot(ctx)
 
+	// After a failed read, the result must reach no cache.
 	res, out, err := q.searchUncached(ctx)
-	if err != nil {
+	if err := cmp.Or(err, q.source.blocks.Err()); err != nil {
 		return nil, err
 	}
+
 	// A results page cannot be built again from its ranking.
 	q.shareRanking(shared, q.cacheResult(key, out, res, q.page != nil))
 	return out, nil
@@ -131,6 +136,10 @@ func (q *Query) searchUncached(ctx context.Context) (search.Result, *granaryv1.S
 		return search.Result{}, nil, err
 	}
 	q.detectLanguage()
+	if err := q.source.blocks.Err(); err != nil { // the words may be wrong, and embedding them may cost money
+		return search.Result{}, nil, err
+	}
+
 	vectors, err := q.embedQuery(ctx)
 	if err != nil {
 		return search.Result{}, nil, err
@@ -274,7 +283,7 @@ var errSuperseded = errors.New("retrieval: another generation was promoted")
 // useIndex points the query at an index, and at the embedding model of that index.
 func (q *Query) useIndex(ix *Index, idx *search.Index) {
 	q.source.index = ix
-	q.source.wholeView = idx.View
+	q.source.engine, q.source.wholeView = idx, idx.View
 	q.source.docs = ix.Docs.loader()
 	q.source.isDropped = ix.Dropped.Load
 

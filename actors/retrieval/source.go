@@ -18,11 +18,14 @@ type source struct {
 	docs        func(id string) *kb.Document // looks up a committed document by ID
 	isDropped   func() bool                  // reports whether the index was unloaded
 
-	isReplicated               bool
-	access                     Access
-	restricted, restrictedFrom *search.View  // the last result of [source.view], and the view that it masks
-	ruleChanges                *atomic.Int64 // see [source.rulesChanged]
-	ruleChangesAtStart         int64
+	engine                  *search.Index       // the serving one, also under an overlay
+	blocks                  *search.BlockReader // see [Query.readIndex]
+	lastView, lastWholeView *search.View        // the last result of [source.view], and the view that it came from
+
+	isReplicated       bool
+	access             Access
+	ruleChanges        *atomic.Int64 // see [source.rulesChanged]
+	ruleChangesAtStart int64
 }
 
 func newSource(t *Target) source {
@@ -37,17 +40,23 @@ func newSource(t *Target) source {
 // view returns the newest view of the index, as the caller may see it. It is the only way to the index.
 func (s *source) view() *search.View {
 	v := s.wholeView()
-	if !s.access.Restricted && s.isReplicated {
-		return v.WithoutDeleted()
+	if s.lastView != nil && s.lastWholeView == v {
+		return s.lastView
 	}
-	if !s.access.Restricted {
-		return v
+	s.lastWholeView = v
+
+	switch {
+	case s.access.Restricted:
+		v = v.Restrict(s.index.masksFor(&s.access), s.access.indexReader(s.index, s.rules()))
+	case s.isReplicated:
+		v = v.WithoutDeleted()
 	}
-	if s.restrictedFrom != v {
-		s.restrictedFrom = v
-		s.restricted = v.Restrict(s.index.masksFor(&s.access), s.access.indexReader(s.index, s.rules()))
+
+	if s.blocks != nil {
+		v = v.ReadWith(s.blocks)
 	}
-	return s.restricted
+	s.lastView = v
+	return v
 }
 
 // rules is [Index.rules] for the query's index. A previous version needs the document's current rule and the one that it had.

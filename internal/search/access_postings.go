@@ -45,7 +45,7 @@ func (s *segView) hiddenChunks() bitmap {
 // who sees few documents most words look like typos, and their corrections are among few of the terms.
 func (s *segView) visibleTerms() bitmap {
 	m, d := s.mask, &s.seg.terms
-	if m == nil || m.chunks*narrowShare > s.seg.Chunks() {
+	if m == nil || m.chunks*narrowShare > s.seg.Chunks() || s.seg.files != nil {
 		return nil
 	}
 	m.mu.Lock()

@@ -136,6 +136,8 @@ func (col *collector) merge() []candidate {
 	plan.VectorCandidates = len(near)
 	plan.Postings = col.keywords.words.postingsRead()
 
+	col.expectCandidates()
+
 	pooled := &col.keywords.words.sums.found
 	found := slices.Grow(*pooled, len(words)+len(near))
 

@@ -18,7 +18,9 @@ type browseIndex struct {
 	profiles     profileIndex
 	layout       derived[documentLayout]
 
-	languages derived[*chunkLanguages]
+	languages        derived[*chunkLanguages]
+	chunksByLanguage sync.Map // of bitmaps
+
 	maskBytes atomic.Int64 // of the readers' masks that are cached
 	typing    typingIndex
 }

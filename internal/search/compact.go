@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/bits"
 	"slices"
 	"time"
@@ -34,9 +35,9 @@ func mostlyDead(s *segView) bool {
 	return s.dead*3 > s.seg.Chunks() || s.deadCount*3 > len(s.seg.docs) && s.seg.Chunks() == 0
 }
 
-// lacksCodes is true for a segment from a shard, until a merge has rewritten it.
+// lacksCodes is true for a segment from the head and the pages of a shard, until a merge has rewritten it.
 func (s *Segment) lacksCodes() bool {
-	return slices.ContainsFunc(s.vectors, func(v vectorSet) bool { return v.codes == nil && v.needsCodes() })
+	return slices.ContainsFunc(s.vectors, func(v vectorSet) bool { return !v.hasCodes() && v.needsCodes() })
 }
 
 // DeferMerges makes merges wait for a time, unless memory is short, so that a load and the searches that wait for it
@@ -53,15 +54,26 @@ func (x *Index) AwaitMerges(ctx context.Context) error {
 // nextMerge returns the segments to merge next, or nil if there are none.
 func (x *Index) nextMerge() []segView {
 	v := x.View()
-	if m := x.options.Memory; v.Err() != nil ||
+	if m := x.options.Memory; v.Err() != nil || x.residency.isOpening.Load() ||
 		time.Now().UnixNano() < x.deferredUntil.Load() && (m == nil || m.excess() <= 0) {
 		return nil
 	}
 	budget := x.options.Memory.mergeBudget()
-	if picked := pickMerge(v.segs, budget); picked != nil || x.idleState.Load() != stateIdle {
+	if picked := pickMerge(v.residentSegments(), budget); picked != nil {
 		return picked
 	}
-	return pickIdleMerge(v.segs, budget)
+	if picked := x.pickLoad(v, budget); picked != nil || x.idleState.Load() != stateIdle {
+		return picked
+	}
+	return pickIdleMerge(v.residentSegments(), budget)
+}
+
+// residentSegments returns the segments that are in memory. Those in the store are rewritten by saves instead.
+func (v *View) residentSegments() []segView {
+	if !v.readsInPlace {
+		return v.segs
+	}
+	return slices.DeleteFunc(slices.Clone(v.segs), func(s segView) bool { return s.seg.files != nil })
 }
 
 // pickMerge applies the merge policy. budget is in bytes, excluding vector planes.
@@ -97,18 +109,23 @@ func pickMerge(segs []segView, budget int64) []segView {
 			return segs[i : i+1 : i+1]
 		}
 	}
-	return pickUncoded(segs, budget)
+
+	// If each got its codes alone, idle compaction would merge them and build the codes a second time.
+	return pickMost(segs, budget, (*Segment).lacksCodes)
 }
 
-// pickUncoded returns as many segments without codes as one merge can take, and at least one if there are any. If each
-// got its codes alone, idle compaction would merge them and build the codes a second time.
-func pickUncoded(segs []segView, budget int64) (picked []segView) {
+// pickMost returns as many of the wanted segments as one merge can take, and at least one if there are any.
+func pickMost(segs []segView, budget int64, isWanted func(*Segment) bool) (picked []segView) {
 	chunks, bytes := 0, int64(0)
 	for i := range segs {
 		s := segs[i].seg
-		fits := chunks+s.Chunks() <= largeSegment && bytes+s.fixedBytes <= budget && len(picked) < maxMergeSegments
-		if s.lacksCodes() && (fits || len(picked) == 0) {
-			chunks, bytes = chunks+s.Chunks(), bytes+s.fixedBytes
+		if !isWanted(s) {
+			continue
+		}
+
+		fits := chunks+s.Chunks() <= largeSegment && bytes+s.mergeBytes() <= budget && len(picked) < maxMergeSegments
+		if fits || len(picked) == 0 {
+			chunks, bytes = chunks+s.Chunks(), bytes+s.mergeBytes()
 			picked = append(picked, segs[i])
 		}
 	}
@@ -120,10 +137,13 @@ func (x *Index) mergeLoop() {
 	for {
 		picked := x.nextMerge()
 		if len(picked) > 0 {
-			// It fails only if the index is closed or unreadable. nextMerge then ends the loop.
-			_ = x.options.Gate.Run(x.ctx, x.options.Owner.Tenant, func(ctx context.Context) error {
+			// Otherwise it fails only if the index is closed or unreadable. nextMerge then ends the loop.
+			err := x.options.Gate.Run(x.ctx, x.options.Owner.Tenant, func(ctx context.Context) error {
 				return x.mergeOnce(ctx, picked)
 			})
+			if errors.Is(err, ErrBlockRead) {
+				x.abandonLoad(err)
+			}
 		}
 		x.mu.Lock()
 		if x.ctx.Err() != nil || len(x.nextMerge()) == 0 {
@@ -141,18 +161,19 @@ func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
 	defer reserved.release()
 	var bytes int64
 	for i := range picked {
-		bytes += picked[i].seg.fixedBytes
+		bytes += picked[i].seg.mergeBytes()
 	}
 	if err := reserved.acquireMergeBudget(ctx, bytes); err != nil {
 		return err
 	}
 
-	merged, moved := mergeSegments(picked, reserved, func() (mustStop bool) {
+	reader := NewBulkReader(ctx)
+	merged, moved := mergeSegments(reader.attach(picked), reserved, func() (mustStop bool) {
 		// A load or an erasure may be waiting for this merge, or for its budget.
 		if x.mergeWaiters.Load() == 0 && !reserved.isAwaited() {
 			_ = fair.Checkpoint(ctx)
 		}
-		return ctx.Err() != nil || x.ctx.Err() != nil
+		return ctx.Err() != nil || x.ctx.Err() != nil || reader.Err() != nil
 	})
 
 	x.mu.Lock()
@@ -160,8 +181,12 @@ func (x *Index) mergeOnce(ctx context.Context, picked []segView) error {
 	if x.closed {
 		return ErrClosed
 	}
-	if err := cmp.Or(ctx.Err(), (&View{segs: picked}).Err()); err != nil {
+	if err := cmp.Or(ctx.Err(), reader.Err(), (&View{segs: picked}).Err()); err != nil {
 		return err
+	}
+
+	if picked[0].seg.files != nil {
+		x.residency.canUnload.Store(true)
 	}
 	reserved.release() // otherwise the merged segment would count twice
 	x.replace(picked, merged, moved)
@@ -291,14 +316,14 @@ func (x *Index) tick() {
 
 // NeedsCompaction reports whether idle compaction has segments to merge.
 func (x *Index) NeedsCompaction() bool {
-	return pickIdleMerge(x.View().segs, x.options.Memory.mergeBudget()) != nil
+	return pickIdleMerge(x.View().residentSegments(), x.options.Memory.mergeBudget()) != nil
 }
 
 // CompactIdle waits for a running merge and then performs idle compaction immediately, for instance
 // before a snapshot. Errors are those of [Index.Compact].
 func (x *Index) CompactIdle(ctx context.Context) error {
 	return x.runExclusive(ctx, func() error {
-		if picked := pickIdleMerge(x.View().segs, x.options.Memory.mergeBudget()); picked != nil {
+		if picked := pickIdleMerge(x.View().residentSegments(), x.options.Memory.mergeBudget()); picked != nil {
 			return x.mergeOnce(ctx, picked)
 		}
 		return nil

@@ -18,6 +18,7 @@ type compoundIndex struct {
 	terms   []uint32 // indexes of parts
 
 	parts    []uint32        // the spellings of those documents, in order
+	words    []string        // those spellings, only if the dictionary is not in memory
 	partKeys []uint64        // the [prefixKey] of each
 	stems    []atomic.Uint64 // a language and its term for each, see [compoundFinder.termOf]
 
@@ -28,9 +29,14 @@ type compoundIndex struct {
 
 // compounds returns the segment's compound index, which is built on first use.
 func (s *Segment) compounds() *compoundIndex {
+	if s.files != nil {
+		return s.readCompounds()
+	}
+
 	c := s.terms.cache
 	c.compoundsOnce.Do(func() {
 		if c.compounds.chunks, c.compounds.english = s.compoundingChunks(); c.compounds.chunks != nil {
+			c.compounds.findParts(&s.terms)
 			c.compounds.build(&s.terms)
 			c.compounds.setLanguages(s.docs)
 		}
@@ -41,27 +47,33 @@ func (s *Segment) compounds() *compoundIndex {
 // compoundingChunks returns the chunks of the documents in a language with closed compounds, or too short for
 // language detection. english has those of the short documents with an English function word. Empty sets are nil.
 func (s *Segment) compoundingChunks() (chunks, english bitmap) {
-	add := func(to *bitmap, doc uint32) {
-		if *to == nil {
-			*to = newBitmap(s.Chunks())
-		}
-		to.setRange(s.docStart[doc], s.docStart[doc+1])
-	}
-
-	for i := range s.docs {
-		if mayHaveCompounds(s.docs[i].language) {
-			add(&chunks, uint32(i))
-		}
-	}
-
+	chunks = s.chunksWithCompounds()
 	if s.languageChunks[""] > 0 {
 		for _, o := range s.union(formsOf("the", "and", "are", "with", "you", "this", "that", "to", "a"), nil) {
 			if chunks.has(o.chunk) && !english.has(o.chunk) && s.docs[s.docOf(o.chunk)].language == "" {
-				add(&english, s.docOf(o.chunk))
+				s.addChunksOf(&english, s.docOf(o.chunk))
 			}
 		}
 	}
 	return chunks, english
+}
+
+// chunksWithCompounds is the first result of [Segment.compoundingChunks].
+func (s *Segment) chunksWithCompounds() (chunks bitmap) {
+	for i := range s.docs {
+		if mayHaveCompounds(s.docs[i].language) {
+			s.addChunksOf(&chunks, uint32(i))
+		}
+	}
+	return chunks
+}
+
+// addChunksOf adds the chunks of a document to a set, which it makes if needed.
+func (s *Segment) addChunksOf(to *bitmap, doc uint32) {
+	if *to == nil {
+		*to = newBitmap(s.Chunks())
+	}
+	to.setRange(s.docStart[doc], s.docStart[doc+1])
 }
 
 func (c *compoundIndex) setLanguages(docs []docMeta) {
@@ -71,20 +83,35 @@ func (c *compoundIndex) setLanguages(docs []docMeta) {
 	}
 }
 
-// build sorts the words into buckets with a counting sort.
+// findParts finds the spellings of the documents that may contain compounds.
+func (c *compoundIndex) findParts(d *termDict) {
+	knowsTerms := c.among != nil && c.english == nil
+	for i := range d.withPrefix(string(analysis.MarkSpelling)) {
+		if (!knowsTerms || c.among.has(uint32(i))) && c.occursIn(d.list(i)) {
+			c.parts = append(c.parts, uint32(i))
+		}
+	}
+}
+
+// word returns the spelling of a part. It copies nothing, because a dictionary is immutable.
+func (c *compoundIndex) word(d *termDict, part int) string {
+	if c.words != nil {
+		return c.words[part]
+	}
+	return asString(d.residentTerm(int(c.parts[part]))[1:])
+}
+
+// build sorts the parts into buckets with a counting sort.
 func (c *compoundIndex) build(d *termDict) {
 	var terms []uint32
 	var words []string
-	size, knowsTerms := 0, c.among != nil && c.english == nil
-	for i, word := range d.withPrefix(string(analysis.MarkSpelling)) {
-		if knowsTerms && !c.among.has(uint32(i)) || !c.occursIn(d.list(i)) {
-			continue
-		}
-
-		c.parts, c.partKeys = append(c.parts, uint32(i)), append(c.partKeys, prefixKey(word))
-		if len(word) >= minPartLetters+minOtherLetters {
-			terms = append(terms, uint32(len(c.parts)-1))
-			words = append(words, analysis.StripAccents(string(word)))
+	size := 0
+	c.partKeys = make([]uint64, len(c.parts))
+	for part := range c.parts {
+		word := c.word(d, part)
+		if c.partKeys[part] = prefixKey(word); len(word) >= minPartLetters+minOtherLetters {
+			terms = append(terms, uint32(part))
+			words = append(words, analysis.StripAccents(word))
 			size += len(word)
 		}
 	}
@@ -149,6 +176,10 @@ func (c *compoundIndex) occursIn(list []byte) bool {
 
 // compoundBytes estimates the size of the compound index, whether or not it is built.
 func (s *Segment) compoundBytes() int64 {
+	if s.files != nil {
+		return 5 * int64(s.files.compounds.bytes)
+	}
+
 	share := 0
 	for language, chunks := range s.languageChunks {
 		if mayHaveCompounds(language) {

@@ -43,6 +43,7 @@ func (s *Segment) matchCompounds(part compoundPart) compoundMatches {
 
 	f := compoundFinder{seg: s, index: s.compounds(), part: part}
 	candidates := f.index.candidates(part.base)
+	f.expectCompounds(candidates)
 	for i, at := range candidates {
 		if i == 0 || at != candidates[i-1] {
 			f.addSpelling(at)
@@ -53,7 +54,7 @@ func (s *Segment) matchCompounds(part compoundPart) compoundMatches {
 	if len(candidates) >= minCachedCompounds {
 		const fixed = 128 // the headers of the key and of the matches
 		bytes := fixed + 2*len(part.word) + cap(m.list) + 8*cap(m.uses)
-		cache.put(part, m, bytes, len(s.terms.postings)/compoundMatchesShare)
+		cache.put(part, m, bytes, s.terms.postingBytes()/compoundMatchesShare)
 	}
 	return m
 }
@@ -72,7 +73,7 @@ type compoundFinder struct {
 // addSpelling adds the documents in which a word of the index is a compound with the part.
 func (f *compoundFinder) addSpelling(at uint32) {
 	s, spelling := f.seg, int(f.index.parts[at])
-	word := string(s.terms.term(spelling)[1:])
+	word := f.index.word(&s.terms, int(at))
 	bare := analysis.StripAccents(word)
 
 	isPart := f.part.isIn(bare)
@@ -150,7 +151,7 @@ func (f *compoundFinder) termOf(at uint32, word string, stemmer *analysis.Stemme
 		return int(uint32(known)), true
 	}
 
-	if term, ok = f.seg.terms.find(stemmer.FormOf(word, true).Term); ok {
+	if term, ok = f.seg.terms.findAlone(stemmer.FormOf(word, true).Term); ok {
 		f.index.stems[at].Store(language<<32 | uint64(term))
 	}
 	return term, ok

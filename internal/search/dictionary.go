@@ -21,13 +21,49 @@ type termDict struct {
 	sparseIndex []uint64 // prefixKey of every sparseIndexStep-th term
 	lastPrefix  uint64   // prefixKey of the last term
 	cache       *termCache
+
+	reader *termReader // replaces the arrays of a dictionary that is read in place
 }
 
-func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
+func (d *termDict) len() int {
+	if d.reader != nil {
+		return d.reader.len()
+	}
+	return max(0, len(d.offsets)-1)
+}
 
-func (d *termDict) term(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1]] }
+func (d *termDict) term(i int) []byte {
+	if d.reader != nil {
+		return d.reader.term(i)
+	}
+	return d.residentTerm(i)
+}
 
-func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i+1]] }
+// residentTerm is term for a dictionary in memory. Unlike that, it is inlined.
+func (d *termDict) residentTerm(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1]] }
+
+func (d *termDict) list(i int) []byte {
+	if d.reader != nil {
+		return d.reader.list(i)
+	}
+	return d.postings[d.starts[i]:d.starts[i+1]]
+}
+
+// termBytes returns the size of all terms.
+func (d *termDict) termBytes() int {
+	if d.reader != nil {
+		return d.reader.termBytes
+	}
+	return len(d.blob)
+}
+
+// postingBytes returns the size of all posting lists.
+func (d *termDict) postingBytes() int {
+	if d.reader != nil {
+		return d.reader.postingBytes
+	}
+	return len(d.postings)
+}
 
 // sparseIndexStep is the number of terms per entry of a dictionary's sparse index.
 const sparseIndexStep = 8
@@ -55,6 +91,10 @@ func (d *termDict) buildSparseIndex() {
 
 // search returns the index of the first term that is not less than term.
 func (d *termDict) search(term string) int {
+	if d.reader != nil {
+		return d.reader.search(term)
+	}
+
 	head := prefixKey(term)
 	if head > d.lastPrefix { // typical for folded terms in a language without accents
 		return d.len()
@@ -65,7 +105,7 @@ func (d *termDict) search(term string) int {
 		after += sort.Search(len(d.sparseIndex)-before, func(i int) bool { return d.sparseIndex[before+i] > head })
 	}
 	from, to := before*sparseIndexStep, min(d.len(), (after+1)*sparseIndexStep-1)
-	return from + sort.Search(to-from, func(i int) bool { return string(d.term(from+i)) >= term })
+	return from + sort.Search(to-from, func(i int) bool { return string(d.residentTerm(from+i)) >= term })
 }
 
 // find returns the index of a term.
@@ -74,9 +114,19 @@ func (d *termDict) find(term string) (int, bool) {
 	return i, i < d.len() && string(d.term(i)) == term
 }
 
+// findAlone is like find, for a term that other segments are unlikely to be asked for.
+func (d *termDict) findAlone(term string) (int, bool) {
+	if d.reader == nil {
+		return d.find(term)
+	}
+	i := d.reader.searchAlone(term)
+	return i, i < d.len() && string(d.term(i)) == term
+}
+
 // withPrefix yields the index and the remainder of each term that starts with prefix.
 func (d *termDict) withPrefix(prefix string) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
+		d.expectPrefix(prefix)
 		for i := d.search(prefix); i < d.len(); i++ {
 			if rest, ok := bytes.CutPrefix(d.term(i), []byte(prefix)); !ok || !yield(i, rest) {
 				return
@@ -97,6 +147,8 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 		t := analysis.NewEditTable(word)
 		letters := []rune(strings.Map(analysis.BaseLetter, word))
 		target := make([]byte, 0, 32)
+
+		d.expectPrefix(prefix)
 		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
 			if among != nil {
 				next, ok := among.next(uint32(i))
@@ -146,10 +198,14 @@ func nextViableByte(last byte, letters []rune) byte {
 
 // seek returns the first term after i that is not less than target. It gallops, because that is usually close.
 func (d *termDict) seek(i int, target []byte) int {
+	if d.reader != nil {
+		return max(i+1, d.reader.searchAlone(string(target)))
+	}
+
 	head := prefixKey(target)
 	block := gallop(i/sparseIndexStep, len(d.sparseIndex), func(j int) bool { return d.sparseIndex[j] < head })
 	return gallop(max(i+1, block*sparseIndexStep), d.len(), func(j int) bool {
-		return string(d.term(j)) < string(target)
+		return string(d.residentTerm(j)) < string(target)
 	})
 }
 

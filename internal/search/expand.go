@@ -299,7 +299,7 @@ func (t *wordTerm) listOf(a alternative, key string, seg int, s *segView) wordLi
 
 	x := s.seg.newListIndex(shrinkToFit(appendPostings(make([]byte, 0, 2*len(found)), found)))
 	l := wordList{list: x.list, skips: x.skips, index: x}
-	d.cache.merged.put(key, l, len(key)+cap(x.list)+x.bytes(), len(d.postings)/mergedListsShare)
+	d.cache.merged.put(key, l, len(key)+cap(x.list)+x.bytes(), d.postingBytes()/mergedListsShare)
 	return l
 }
 

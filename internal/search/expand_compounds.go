@@ -1,7 +1,6 @@
 package search
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -258,9 +257,8 @@ func (e *expander) isPartWord(word, base string) bool {
 	for i := range e.view.segs {
 		d, c := &e.view.segs[i].seg.terms, e.view.segs[i].seg.compounds()
 		for j, _ := slices.BinarySearch(c.partKeys, first); j < len(c.parts) && c.partKeys[j] <= last; j++ {
-			at := int(c.parts[j])
-			rest, ok := bytes.CutPrefix(d.term(at)[1:], []byte(base))
-			if ok && slices.Contains(partEndings, string(rest)) && e.mayBeCompounded(i, d.list(at), word, base) {
+			rest, ok := strings.CutPrefix(c.word(d, j), base)
+			if ok && slices.Contains(partEndings, rest) && e.mayBeCompounded(i, d.list(int(c.parts[j])), word, base) {
 				return true
 			}
 		}

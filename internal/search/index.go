@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"granary.dev/granary/internal/fair"
 )
 
@@ -34,6 +36,8 @@ type Options struct {
 	Authentic bool
 	// Vectors gives [Load] the vectors that a snapshot omits, see [Snapshot.OmitVectors].
 	Vectors VectorSource
+	// Shards has the stored shards. It is needed once the index has one that is read in place, or is told that it could.
+	Shards ShardSource
 }
 
 // Index is the search index of one knowledge base. It is safe for concurrent use. Writers are
@@ -53,6 +57,8 @@ type Index struct {
 
 	mergeWaiters  atomic.Int32 // callers that wait for the running merge
 	deferredUntil atomic.Int64 // in Unix nanoseconds, see [Index.DeferMerges]
+
+	residency residency
 }
 
 // New returns an empty index at revision 0. It starts no goroutine.
@@ -63,6 +69,7 @@ func New(opt Options) *Index {
 func newIndex(v *View, opt Options) *Index {
 	v.layOut()
 	x := &Index{options: opt}
+	x.residency.opening = semaphore.NewWeighted(1)
 	x.Transfer(opt.Evict, opt.IsReplica)
 	x.options.Evict, x.options.IsReplica = nil, nil // they would keep the first holder in memory
 
@@ -190,6 +197,7 @@ func (x *Index) publish(segs []segView, revision uint64) {
 	next := &View{segs: segs, revision: revision, analyzer: old.analyzer, shared: old.shared}
 	next.layOut()
 	x.view.Store(next)
+	old.closeShardsExcept(next)
 	x.updateUsage()
 	x.startMerging()
 }
@@ -214,6 +222,7 @@ func (x *Index) Close() {
 	x.closed = true
 	x.stop()
 	x.updateUsage()
+	x.View().closeShardsExcept(nil)
 	x.mu.Unlock()
 	x.merges.Wait()
 }

@@ -75,6 +75,7 @@ func (sc *scope) lookUp(words []analysis.QueryTerm) []wordTerm {
 	perWord := min(len(v.segs), 16)
 	lists := make([]wordList, perWord*len(words))
 
+	v.expectWords(words)
 	sc.spread(len(words), func(n int) {
 		t := wordTerm{QueryTerm: words[n], lists: lists[n*perWord:][:0:perWord]}
 		for i := range v.segs {

@@ -149,7 +149,7 @@ func (c *languageCounter) countIn(s *segView, term string) {
 
 // chunksIn returns the chunks of the documents in a language.
 func (s *Segment) chunksIn(language string) bitmap {
-	if known, ok := s.terms.cache.chunks.Load(language); ok {
+	if known, ok := s.browse.chunksByLanguage.Load(language); ok {
 		return known.(bitmap)
 	}
 	chunks := newBitmap(s.Chunks())
@@ -158,7 +158,7 @@ func (s *Segment) chunksIn(language string) bitmap {
 			chunks.setRange(s.docStart[i], s.docStart[i+1])
 		}
 	}
-	s.terms.cache.chunks.Store(language, chunks)
+	s.browse.chunksByLanguage.Store(language, chunks)
 	return chunks
 }
 

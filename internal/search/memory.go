@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"granary.dev/granary/internal/fair"
+	"granary.dev/granary/internal/search/blocks"
 	"granary.dev/granary/internal/search/spill"
 )
 
@@ -21,6 +22,7 @@ import (
 type Memory struct {
 	limit  int64
 	disk   *spill.Store
+	blocks *blocks.Cache
 	log    *slog.Logger
 	merges *semaphore.Weighted // of mergeBudget bytes
 	wake   chan struct{}
@@ -52,10 +54,26 @@ func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
 		disk:            spill.NewStore(dir, log),
 		log:             log,
 	}
+	m.blocks = blocks.NewCache(m.blockCapacity)
 	m.admissions.gate = fair.New(fair.Config{Slots: 1})
 	m.merges = semaphore.NewWeighted(m.mergeBudget())
 	return m
 }
+
+// Blocks returns the cache of the indexes that are read in place. It is nil if m is.
+func (m *Memory) Blocks() *blocks.Cache {
+	if m == nil {
+		return nil
+	}
+	return m.blocks
+}
+
+// blockCapacity gives the cache the memory that indexes leave, and at least its reserve.
+func (m *Memory) blockCapacity() int64 { return max(m.limit-m.held.Load(), m.blockReserve()) }
+
+// blockReserve is the part of the limit that cached blocks may take from indexes. Without it, indexes that fill the
+// memory would leave none.
+func (m *Memory) blockReserve() int64 { return m.limit / 8 }
 
 // MemoryStats are the counters of a [Memory].
 type MemoryStats struct {
@@ -65,6 +83,9 @@ type MemoryStats struct {
 	OnDisk    int64 // bytes of vectors in files
 	Indexes   int64
 	Evictions int64 // indexes evicted to free memory
+
+	Blocks                 int64 // the part of Held that is cached blocks
+	BlockHits, BlockMisses int64 // blocks that searches found in that cache, and read from the store
 
 	Reloads       int64 // loads of indexes that were evicted while in use, and loads that were refused
 	RecentReloads int64 // those of the last minute
@@ -85,18 +106,24 @@ func (m *Memory) Stats() MemoryStats {
 	indexes, idle := m.residents(), int64(0)
 	for _, r := range indexes {
 		if r.idle >= longIdle {
-			idle += r.usage.held.Load()
+			idle += r.usage.held.Load() + r.View().cachedBytes()
 		}
 	}
 
 	reloads, recent := m.history.countReloads()
+	cached := m.blocks.Bytes()
+	hits, misses := m.blocks.Counts()
 	return MemoryStats{
 		Limit:     m.limit,
-		Held:      m.held.Load(),
+		Held:      m.held.Load() + cached,
 		Idle:      idle,
 		OnDisk:    m.disk.Bytes(),
 		Indexes:   int64(len(indexes)),
 		Evictions: m.evictions.Load(),
+
+		Blocks:      cached,
+		BlockHits:   hits,
+		BlockMisses: misses,
 
 		Reloads:       reloads,
 		RecentReloads: recent,
@@ -120,7 +147,7 @@ func (m *Memory) mergeBudget() int64 {
 func (m *Memory) add(bytes int64) {
 	m.changes.Add(1)
 	m.garbage.Add(max(0, -bytes))
-	if m.held.Add(bytes) > m.limit && bytes > 0 {
+	if m.held.Add(bytes)+m.blocks.Bytes() > m.limit && bytes > 0 {
 		select {
 		case m.wake <- struct{}{}:
 		default:
@@ -135,7 +162,7 @@ type indexUsage struct {
 	owner          Owner
 	created        time.Time
 	held           atomic.Int64
-	needed         atomic.Int64 // the part of held that cannot be spilled
+	needed         atomic.Int64 // the part of held that can be neither spilled nor unloaded
 	chunks         atomic.Int64
 	lastUsed       atomic.Int64 // Unix nanoseconds
 	evictRequested atomic.Int64 // when eviction was last requested, in Unix nanoseconds
@@ -182,7 +209,7 @@ func (x *Index) updateUsage() {
 	default:
 		v := x.View()
 		held := v.bytes()
-		x.usage.needed.Store(held - m.spillableBytes(v))
+		x.usage.needed.Store(held - max(m.spillableBytes(v), x.unloadableBytes(v)))
 		x.usage.chunks.Store(int64(v.Chunks()))
 		m.add(held - x.usage.held.Swap(held))
 	}

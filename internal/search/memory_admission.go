@@ -25,9 +25,10 @@ type Owner struct{ Tenant, ID string }
 type Demand struct {
 	Owner      Owner
 	Chunks     int64
-	Dimensions int  // of its vectors; 0 if it has none
-	IsExtra    bool // the owner keeps its other indexes, such as the serving one beside that of a past revision
-	IsReplica  bool // see [Options.IsReplica]
+	InPlace    int64 // the part of Chunks that is read in place
+	Dimensions int   // of its vectors; 0 if it has none
+	IsExtra    bool  // the owner keeps its other indexes, such as the serving one beside that of a past revision
+	IsReplica  bool  // see [Options.IsReplica]
 }
 
 // bytesPerChunk is about what a chunk takes without its vectors.
@@ -88,8 +89,10 @@ func (a *Admission) Release() {
 
 func (m *Memory) newAdmission(d Demand) *Admission {
 	bytes, isKnown := m.history.estimate(d)
-	if !isKnown {
-		bytes = d.Chunks*bytesPerChunk + min(d.Chunks*int64(d.Dimensions), m.pinnedScanBytes)
+	if !isKnown || d.InPlace > 0 {
+		resident := max(0, d.Chunks-d.InPlace)
+		bytes = resident*bytesPerChunk + min(resident*int64(d.Dimensions), m.pinnedScanBytes)
+		bytes += d.InPlace * rootBytesPerChunk
 	}
 
 	if d.IsExtra {

@@ -42,6 +42,9 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 			m.reclaim(ctx)
 			for _, r := range m.residents() {
 				r.tick()
+				if r.idle < coldAfter {
+					r.loadIfBusy()
+				}
 			}
 			above++
 			if m.excess() <= 0 {
@@ -102,7 +105,10 @@ func (m *Memory) AddGarbage(bytes int64) {
 	}
 }
 
-func (m *Memory) excess() int64 { return m.held.Load() - m.limit }
+// excess returns how much indexes have to give up. Cached blocks beyond their reserve give way by themselves.
+func (m *Memory) excess() int64 {
+	return m.held.Load() + min(m.blocks.Bytes(), m.blockReserve()) - m.limit
+}
 
 // resident is an open index with its idle time.
 type resident struct {
@@ -142,9 +148,11 @@ func (r resident) sinceEvictRequest() time.Duration {
 	return time.Since(time.Unix(0, r.usage.evictRequested.Load()))
 }
 
-// reclaim frees memory, least harmful step first: it evicts replicas and cold indexes, spills vectors, and then
-// evicts other indexes. The most recently used index stays, however large it is.
+// reclaim frees memory, least harmful step first: it drops cached blocks, evicts replicas and cold indexes, unloads
+// indexes that can be read in place, spills vectors, and then evicts other indexes. The most recently used index stays,
+// however large it is.
 func (m *Memory) reclaim(ctx context.Context) {
+	m.blocks.Trim()
 	if m.excess() <= 0 {
 		return
 	}
@@ -159,6 +167,7 @@ func (m *Memory) reclaim(ctx context.Context) {
 		others = all // make room for an index that is loading
 	}
 	pending := m.evictCold(others, m.lastOversized(all))
+	pending += m.unload(all, pending)
 	for _, scanned := range []bool{false, true} {
 		for _, r := range all {
 			if m.excess() <= pending {
@@ -210,6 +219,26 @@ func (m *Memory) evictCold(oldestFirst []resident, except *Index) (pending int64
 	return pending
 }
 
+// unload has indexes give up what their shards have, until the excess over the limit is at most spare bytes. It returns
+// the bytes that are about to be freed.
+func (m *Memory) unload(oldestFirst []resident, spare int64) (pending int64) {
+	for _, r := range oldestFirst {
+		if r.residency.isUnloading.Load() {
+			pending += r.usage.held.Load()
+		}
+	}
+
+	for _, r := range oldestFirst {
+		bytes := r.unloadableBytes(r.View())
+		isLeaving := r.sinceEvictRequest() < evictionTimeout
+		if m.excess() > spare+pending && bytes >= m.minSpillBytes && !isLeaving && !r.residency.isUnloading.Load() {
+			r.startUnload()
+			pending += bytes
+		}
+	}
+	return pending
+}
+
 // spill moves planes of an index to files, the largest first, until the excess over the limit is
 // at most spare bytes.
 func (m *Memory) spill(ctx context.Context, x *Index, scanned bool, spare int64) {
@@ -254,7 +283,7 @@ func (v *View) planes(scanned bool) (out []*plane, bytes int64) {
 		for j := range v.segs[i].seg.vectors {
 			set := &v.segs[i].seg.vectors[j]
 			for _, p := range []*plane{set.high, set.low} {
-				if p != nil && scanned == (p == set.high && set.space != pipeline.SpaceRescoring) {
+				if p != nil && p.reader == nil && scanned == (p == set.high && set.space != pipeline.SpaceRescoring) {
 					out, bytes = append(out, p), bytes+int64(len(set.chunks)*p.stride)
 				}
 			}

@@ -25,7 +25,7 @@ func (m *Memory) maxCharge() int64 { return m.limit - m.limit/4 }
 // overdraftLimit is how far small tenants and growing indexes may exceed the limit, while no index is idle.
 func (m *Memory) overdraftLimit() int64 { return m.limit + m.limit/4 }
 
-// ledger has what each knowledge base needs at one moment. Vectors that can be spilled do not count.
+// ledger has what each knowledge base needs at one moment. What can be spilled or unloaded does not count.
 type ledger struct {
 	accounts map[Owner]*ownerAccount
 	byTenant map[string]int64
@@ -54,7 +54,7 @@ func (m *Memory) newLedger(more ...*Admission) *ledger {
 		a := l.ensureAccount(r.usage.owner)
 		a.held += r.usage.held.Load()
 		a.charge += r.usage.needed.Load()
-		if !canSpill {
+		if !canSpill && !r.residency.canUnload.Load() {
 			a.charge = a.held
 		}
 
@@ -208,10 +208,11 @@ func (m *Memory) Usage() map[Owner]OwnerUsage {
 	}
 
 	for _, r := range m.residents() {
-		if u := usage[r.usage.owner]; r.isReplica() {
+		u := usage[r.usage.owner]
+		if u.Held += r.View().cachedBytes(); r.isReplica() {
 			u.Held += r.usage.held.Load()
-			usage[r.usage.owner] = u
 		}
+		usage[r.usage.owner] = u
 	}
 	return usage
 }

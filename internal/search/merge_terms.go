@@ -27,9 +27,9 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 	for i := range m.segs {
 		d := &m.segs[i].seg.terms
 		terms = max(terms, d.len())
-		blob = max(blob, len(d.blob))
-		largest = max(largest, len(d.postings))
-		postings += len(d.postings)
+		blob = max(blob, d.termBytes())
+		largest = max(largest, d.postingBytes())
+		postings += d.postingBytes()
 		if d.len() > 0 {
 			h = append(h, &cursor{source: i, text: d.term(0), prefix: prefixKey(d.term(0))})
 		}

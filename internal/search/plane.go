@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/search/spill"
 )
 
-// ErrUnreadable reports that vectors spilled to disk cannot be read. The index must be loaded again.
+// ErrUnreadable reports that spilled vectors or a stored shard are lost. The index must be loaded again.
 var ErrUnreadable = spill.ErrUnreadable
 
 // plane is a matrix of int8 rows. The rows are in memory or in a [spill.File], and may be spilled
@@ -18,6 +18,7 @@ type plane struct {
 	stride int
 	memory atomic.Pointer[[]int8] // nil once the rows are in file
 	file   atomic.Pointer[spill.File]
+	reader *planeReader // replaces both if the plane is read in place
 }
 
 // planeBlock is how many rows a sequential read or write handles at a time.
@@ -49,7 +50,7 @@ func (p *plane) rows(from, to int, buf *[]int8) []int8 {
 		buf = new([]int8)
 	}
 	out := (*buf)[:0]
-	p.file.Load().Read(from, to, func(_ int, rows []int8) { out = append(out, rows...) })
+	p.readAbsent(from, to, func(_ int, rows []int8) { out = append(out, rows...) })
 	*buf = out
 	return out
 }
@@ -60,9 +61,18 @@ func (p *plane) dot(q []int16, from int, out []int32) {
 		simd.Dot(q, (*rows)[from*p.stride:(from+len(out))*p.stride], out)
 		return
 	}
-	p.file.Load().Read(from, from+len(out), func(at int, rows []int8) {
+	p.readAbsent(from, from+len(out), func(at int, rows []int8) {
 		simd.Dot(q, rows, out[at-from:][:len(rows)/p.stride])
 	})
+}
+
+// readAbsent calls take with the rows [from, to) of a plane that is not in memory, one block at a time.
+func (p *plane) readAbsent(from, to int, take func(at int, rows []int8)) {
+	if p.reader != nil {
+		p.reader.read(from, to, take)
+		return
+	}
+	p.file.Load().Read(from, to, take)
 }
 
 // prefetch begins to load a row, if it is in memory. p may be nil.

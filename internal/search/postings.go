@@ -123,7 +123,9 @@ type termCache struct {
 	lists  boundedCache[listKey, *listIndex]
 	merged boundedCache[string, wordList] // see [wordTerm.listOf]
 	skips  sync.Map                       // index of a row term → []skip
-	chunks sync.Map                       // language → bitmap
+
+	// Single letters are the most expensive prefixes, so the many longer ones must not evict them.
+	initials, prefixes boundedCache[string, wordList]
 
 	frequencies    sync.Map // listKey → []uint8, see [Segment.frequenciesOf]
 	frequencyBytes atomic.Int64
@@ -143,7 +145,8 @@ func (d *termDict) cachedBytes() int64 {
 
 	// The counter goes on when the arrays have reached their limit.
 	frequencies := min(d.cache.frequencyBytes.Load(), int64(len(d.postings)))
-	return frequencies + d.cache.merged.size() + d.cache.lists.size() + d.cache.compoundMatches.size()
+	prefixes := d.cache.initials.size() + d.cache.prefixes.size()
+	return frequencies + prefixes + d.cache.merged.size() + d.cache.lists.size() + d.cache.compoundMatches.size()
 }
 
 // mergedListsShare limits the merged lists of a segment to this fraction of its postings.
@@ -157,7 +160,7 @@ const (
 )
 
 // frequenciesOf returns how often a dense term occurs in each chunk, or nil. These arrays take at most as much
-// memory as the segment's posting lists.
+// memory as the segment's posting lists have there, so a segment that is read in place has none.
 func (s *Segment) frequenciesOf(x *listIndex) []uint8 {
 	d, n := &s.terms, s.Chunks()
 	if n < minDenseChunks || postingCount(x.list)*denseShare < n {

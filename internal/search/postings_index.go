@@ -46,7 +46,7 @@ func (s *Segment) indexedList(key listKey, build func() *listIndex) wordList {
 	if !ok {
 		x = build()
 		x.key = key
-		cache.put(key, x, x.bytes(), len(s.terms.postings))
+		cache.put(key, x, x.bytes(), s.terms.postingBytes())
 	}
 	return wordList{list: x.list, skips: x.skips, index: x}
 }

@@ -19,28 +19,23 @@ import (
 // Nothing is stored for prefixes. The words that start alike are adjacent in a dictionary, and their postings are
 // merged when somebody types their beginning.
 
-// typingIndex holds what a segment derives for queries that are being typed.
+// typingIndex holds what a segment derives from its documents for queries that are being typed.
 type typingIndex struct {
-	// Single letters are the most expensive prefixes, so the many longer ones must not evict them.
-	initials, prefixes boundedCache[string, wordList]
-
 	titles derived[[]sortedTitle]
 	names  derived[*suggest.Dictionary]
 }
 
-// Each cache of a [typingIndex] may take this fraction of the segment's postings.
+// Each cache of prefixes may take this fraction of the segment's postings.
 const prefixListsShare = 2
 
-func (t *typingIndex) bytes() int64 {
-	return t.initials.size() + t.prefixes.size() + t.titles.bytes.Load() + t.names.bytes.Load()
-}
+func (t *typingIndex) bytes() int64 { return t.titles.bytes.Load() + t.names.bytes.Load() }
 
 // prefixPostings returns the chunks that have a word which starts with prefix, and none of some forms. key
 // identifies both.
 func (s *Segment) prefixPostings(prefix string, except forms, key string) wordList {
-	cache := &s.browse.typing.prefixes
+	cache := &s.terms.cache.prefixes
 	if utf8.RuneCountInString(prefix) == 1 {
-		cache = &s.browse.typing.initials
+		cache = &s.terms.cache.initials
 	}
 	if l, ok := cache.get(key); ok {
 		return l
@@ -61,7 +56,7 @@ func (s *Segment) prefixPostings(prefix string, except forms, key string) wordLi
 
 	l := u.encode()
 	if isExpensive {
-		cache.put(key, l, len(key)+l.bytes(), len(s.terms.postings)/prefixListsShare)
+		cache.put(key, l, len(key)+l.bytes(), s.terms.postingBytes()/prefixListsShare)
 	}
 	return l
 }
@@ -177,6 +172,10 @@ const otherScripts, latinAdditions = '\u0370', '\u1E00'
 
 // walkFolded yields the terms that start with head, and go on with letters that fold to rest.
 func (d *termDict) walkFolded(head, rest string, yield func(int) bool) bool {
+	if rest == "" {
+		d.expectPrefix(head)
+	}
+
 	from, end := d.search(head), d.search(head+"\xff")
 	if rest == "" || from == end {
 		for ; from < end; from++ {
@@ -233,6 +232,7 @@ func (d *termDict) spellingsOneLonger(prefix string) iter.Seq[int] {
 
 	return func(yield func(int) bool) {
 		var bound []byte
+		d.expectPrefix(head)
 		for at, end := d.search(head+"\x00"), d.search(head+"\xff"); at < end; at = d.seek(at, bound) {
 			term := d.term(at)
 			_, size := utf8.DecodeRune(term[len(head):])

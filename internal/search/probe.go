@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -33,7 +34,11 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 	if s.allowed <= max(s.flatLimit(), 2*widenBy*limit) {
 		return s.flat(ctx, limit, n)
 	}
-	probes, uncoded := s.splitByCodes()
+	probes, uncoded, err := s.splitByCodes()
+	if err != nil {
+		return nil, err
+	}
+
 	var found []neighbor
 	for _, p := range probes {
 		near, err := p.run(ctx, limit, n)
@@ -68,13 +73,19 @@ func (s *scan) flatLimit() int {
 
 // splitByCodes returns a probe for each query vector whose sets have codes, and a scan of the
 // remaining sets.
-func (s *scan) splitByCodes() (probes []*probe, uncoded *scan) {
+func (s *scan) splitByCodes() (probes []*probe, uncoded *scan, err error) {
+	for i := range s.sources {
+		if s.sources[i].allowedRows > 0 {
+			s.sources[i].set.expectCodes()
+		}
+	}
+
 	uncoded = &scan{view: s.view}
 	for i := range s.sources {
 		src := &s.sources[i]
 		switch {
 		case src.allowedRows == 0:
-		case src.set.codes == nil:
+		case !src.set.hasCodes():
 			uncoded.sources = append(uncoded.sources, *src)
 			uncoded.vectors += len(src.set.chunks)
 			uncoded.allowed += src.allowedRows
@@ -82,10 +93,12 @@ func (s *scan) splitByCodes() (probes []*probe, uncoded *scan) {
 			if len(probes) == 0 || probes[len(probes)-1].query != src.query {
 				probes = append(probes, &probe{scan: s, query: src.query})
 			}
-			probes[len(probes)-1].add(i)
+			if err := probes[len(probes)-1].add(i); err != nil {
+				return nil, nil, cmp.Or(s.view.reader.Err(), err)
+			}
 		}
 	}
-	return probes, uncoded
+	return probes, uncoded, nil
 }
 
 // probe searches the codes of one space in all segments.
@@ -93,22 +106,36 @@ type probe struct {
 	scan    *scan
 	query   *queryVector
 	parts   []codes.Part
-	sources []int32 // index of each part's source in the scan
+	origins []partOrigin // of each part
 	vectors int
 	chunks  int // that the vectors span
 }
 
-func (p *probe) add(source int) {
+// partOrigin is a source of the scan, and the row at which a part of its codes begins.
+type partOrigin struct{ source, firstRow int32 }
+
+func (p *probe) add(source int) error {
 	src := &p.scan.sources[source]
-	part, allowed, chunks := codes.Part{Set: src.set.codes, Allowed: src.allowedRows}, src.allowed, src.set.chunks
-	if allowed != nil && src.set.oneEach { // spares a cache miss for each row
-		part.Allows = func(row int) bool { return allowed.has(uint32(row)) }
-	} else if allowed != nil {
-		part.Allows = func(row int) bool { return allowed.has(chunks[row]) }
+	groups, err := src.set.codeGroups()
+	if err != nil {
+		return err
 	}
-	p.parts, p.sources = append(p.parts, part), append(p.sources, int32(source))
-	p.vectors += len(chunks)
-	p.chunks += min(len(chunks), int(chunks[len(chunks)-1]-chunks[0])+1)
+
+	all := src.set.chunks
+	for _, g := range groups {
+		allowed, chunks := src.allowed, all[g.from:g.to]
+		part := codes.Part{Set: g.set, Clusters: g.clusters, Allowed: src.allowedRows * len(chunks) / len(all)}
+		if allowed != nil && src.set.oneEach { // spares a cache miss for each row
+			part.Allows = func(row int) bool { return allowed.has(uint32(g.from + row)) }
+		} else if allowed != nil {
+			part.Allows = func(row int) bool { return allowed.has(chunks[row]) }
+		}
+		p.parts, p.origins = append(p.parts, part), append(p.origins, partOrigin{int32(source), int32(g.from)})
+	}
+
+	p.vectors += len(all)
+	p.chunks += min(len(all), int(all[len(all)-1]-all[0])+1)
+	return nil
 }
 
 // run scores a shortlist exactly, and retries with a longer one if it was too short.
@@ -121,7 +148,7 @@ func (p *probe) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 	rows = max(rows, int(shortlistFactor*math.Sqrt(float64(s.allowed))))
 	for widened := 0; ; rows, widened = rows*widenBy, widened+1 {
 		list, err := query.Search(ctx, p.parts, min(rows, p.vectors))
-		if err != nil {
+		if err := cmp.Or(err, s.view.reader.Err()); err != nil {
 			return nil, err
 		}
 		found, enough := s.scoreEnough(p.chunksOf(list.Candidates), least, n)
@@ -138,12 +165,13 @@ func (p *probe) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 func (p *probe) chunksOf(candidates []codes.Candidate) []scoredChunk {
 	items := make([]scoredChunk, len(candidates))
 	for i, c := range candidates {
-		src := &p.scan.sources[p.sources[c.Part]]
+		origin := p.origins[c.Part]
+		src, row := &p.scan.sources[origin.source], origin.firstRow+c.Row
 		items[i] = scoredChunk{
 			score:  c.Estimate,
-			chunk:  src.base + src.set.chunks[c.Row],
-			source: p.sources[c.Part],
-			at:     c.Row,
+			chunk:  src.base + src.set.chunks[row],
+			source: origin.source,
+			at:     row,
 		}
 	}
 	first, seen := items[:0], newChunkSet(len(items))

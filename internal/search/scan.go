@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -122,13 +123,18 @@ type task struct{ source, from, to int }
 // pass scans the high planes for the limit best chunks that score at least floor.
 func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error) {
 	top := newTopK(s.view, limit, floor)
+	var expected scanPosition // up to which the rows have been announced
 	for i := range s.sources {
 		n := len(s.sources[i].set.chunks)
-		for from := 0; from < n && ctx.Err() == nil; from += scanTask {
-			s.scanRows(task{i, from, min(from+scanTask, n)}, top)
+		for from := 0; from < n && ctx.Err() == nil && s.view.reader.Err() == nil; from += scanTask {
+			t := task{i, from, min(from+scanTask, n)}
+			for s.view.reader != nil && expected.isBefore(scanPosition{i, t.to}) {
+				expected = s.readAhead(expected)
+			}
+			s.scanRows(t, top)
 		}
 	}
-	return top, ctx.Err()
+	return top, cmp.Or(ctx.Err(), s.view.reader.Err())
 }
 
 // scanRows scans the rows of one task.
@@ -199,6 +205,10 @@ func (s *scan) rescore(items []scoredChunk) []neighbor { return s.bestOf(s.score
 
 // score is like rescore, but keeps the order of items.
 func (s *scan) score(items []scoredChunk) []neighbor {
+	for i := 0; i < len(items) && s.view.reader != nil; i++ {
+		s.sources[items[i].source].set.expectAt(int(items[i].at))
+	}
+
 	found := make([]neighbor, len(items))
 	for i, item := range items {
 		if next := i + prefetchDistance; next < len(items) {

@@ -45,7 +45,7 @@ func (sc *scope) spread(n int, work func(item int)) {
 // newScope evaluates the filter of a query, unless [Query.Selection] has the result. Its only error is ctx's.
 func (v *View) newScope(ctx context.Context, q *Query) (*scope, error) {
 	sc := &scope{Selection: Selection{view: v}, query: q, assumed: v.mainLanguages()}
-	if v.chunks >= minParallelChunks {
+	if v.chunks >= minParallelChunks && v.reader == nil { // a reader serves one goroutine
 		sc.turn = fair.TurnOf(ctx)
 	}
 	if !q.LanguageDetected {

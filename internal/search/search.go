@@ -9,7 +9,7 @@ import (
 )
 
 // Search executes q on this view. It returns only these errors: ctx's error, errors that wrap
-// [ErrInvalidQuery] or [ErrUnreadable], those of [Query.Texts], and [*ExternalSearchError].
+// [ErrInvalidQuery], [ErrUnreadable] or [ErrBlockRead], those of [Query.Texts], and [*ExternalSearchError].
 func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	q, err := q.complete()
 	if err != nil {
@@ -20,11 +20,11 @@ func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("search: %w", err)
 	}
+
+	result.addCompoundsOfHits()
 	if err := v.Err(); err != nil {
 		return Result{}, err
 	}
-
-	result.addCompoundsOfHits()
 	return *result, nil
 }
 

@@ -93,6 +93,7 @@ type Segment struct {
 	languageChunks map[string]int // chunk count by document language
 	records        int            // documents that are records with fields
 	fixedBytes     int64          // memory that cannot be spilled, measured at creation
+	files          *shardFiles    // nil unless it is read in place
 }
 
 // Attempts yields the id and the attempt of each document.
@@ -185,7 +186,7 @@ func (s *Segment) measure() {
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
 	// skip lists, for a quarter of the postings
 	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*2/skipEvery
-	n += s.compoundBytes()
+	n += s.compoundBytes() + s.files.directoryBytes()
 	for i := range s.vectors {
 		v := &s.vectors[i]
 		n += v.codeBytes() + int64(len(v.chunks)+len(v.scales))*4

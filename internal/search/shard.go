@@ -105,10 +105,16 @@ func (v *segView) markDead(doc uint32) {
 // shardOf merges the live documents of parts into a shard without pages. docs has their models.
 func shardOf(parts []segView, docs []ShardDocument) *Shard {
 	m := newMerger(parts, new(reservation))
+	s := m.shardWithoutVectors(docs)
+
 	m.omitCodes = true
+	m.mergeVectors(neverStop)
+	return s
+}
+
+func (m *merger) shardWithoutVectors(docs []ShardDocument) *Shard {
 	m.mergeDocuments()
 	m.mergeTerms(neverStop)
-	m.mergeVectors(neverStop)
 
 	// The name index is built from the descriptions. That of a source may already have the words of a later rename.
 	seg := m.out
@@ -209,17 +215,11 @@ func (s *Shard) HasOnly(ids []string) bool {
 // Without returns a shard that has nothing of some documents, and drops them from s. Only its head and the pages
 // that [Shard.PagesOf] names differ from those of s. Those pages must have been read; the others need not.
 func (s *Shard) Without(ids []string) *Shard {
-	for _, id := range ids {
-		if doc, found := s.part.seg.find(id); found {
-			s.Drop(int(doc))
-		}
-	}
+	s.DropAll(ids)
 
-	var rest []ShardDocument
 	ends := slices.Clone(s.pageEnds)
-	for doc, d := range s.Documents {
+	for doc := range s.Documents {
 		if !s.part.deadDocs.has(uint32(doc)) {
-			rest = append(rest, d)
 			continue
 		}
 		for page, end := range s.pageEnds {
@@ -229,7 +229,7 @@ func (s *Shard) Without(ids []string) *Shard {
 		}
 	}
 
-	next := shardOf([]segView{s.part}, rest)
+	next := shardOf([]segView{s.part}, s.remaining())
 	next.ShardLabel = s.ShardLabel
 	next.pageEnds = ends
 	return next
@@ -238,7 +238,7 @@ func (s *Shard) Without(ids []string) *Shard {
 // PostingBytes returns the size of the view's posting lists, which are most of a shard's head.
 func (v *View) PostingBytes() (n int64) {
 	for i := range v.segs {
-		n += int64(len(v.segs[i].seg.terms.postings))
+		n += int64(v.segs[i].seg.terms.postingBytes())
 	}
 	return n
 }

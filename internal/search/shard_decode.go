@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"slices"
-	"unsafe"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search/filter"
@@ -20,34 +19,17 @@ const maxShardSection = 1 << 30
 // pages are read. The caller vouches for the posting lists, as with [Options.Authentic]. Errors wrap [ErrCorrupt],
 // [ErrVersion] or the reader's error.
 func ReadShardHead(r io.Reader) (*Shard, error) {
-	var mark [1]byte
-	if err := readShardBytes(r, mark[:]); err != nil {
+	sections, err := readShardSections(r, shardHeadMark, 5)
+	if err != nil {
 		return nil, err
 	}
-	if mark[0] != shardHeadMark {
-		return nil, fmt.Errorf("%w: shard of form %d", ErrVersion, mark[0])
-	}
-
-	var numbers, texts, terms, postings, compounds []byte
-	for _, section := range []*[]byte{&numbers, &texts, &terms, &postings, &compounds} {
-		if err := readShardSection(r, section); err != nil {
-			return nil, err
-		}
-	}
-	if err := expectEnd(r); err != nil {
-		return nil, err
-	}
-
-	h := &headReader{numbers: numbers, texts: unsafe.String(unsafe.SliceData(texts), len(texts))}
-	if analyzer := h.number(); analyzer != shardAnalyzer {
-		return nil, fmt.Errorf("%w: analyzer %d", ErrVersion, analyzer)
-	}
+	h, terms, postings, compounds := newHeadReader(sections[0], sections[1]), sections[2], sections[3], sections[4]
 
 	seg := &Segment{browse: new(browseIndex)}
 	s := &Shard{part: segView{seg: seg}}
-	s.Owner = h.text("")
-	s.Generation = h.text("")
-	s.Revision = int64(h.number())
+	if s.ShardLabel, err = h.label(); err != nil {
+		return nil, err
+	}
 	s.pageEnds = h.ascending()
 
 	s.models = h.documents(seg)
@@ -100,6 +82,31 @@ func zeroPlane(set *vectorSet) *plane {
 	return newPlane(set.stride(), make([]int8, len(set.chunks)*set.stride()))
 }
 
+// readShardSections reads a value that consists of a mark and n sections, to the end of r.
+func readShardSections(r io.Reader, wantedMark byte, n int) ([][]byte, error) {
+	var mark [1]byte
+	if err := readShardBytes(r, mark[:]); err != nil {
+		return nil, err
+	}
+	if mark[0] != wantedMark {
+		return nil, fmt.Errorf("%w: shard of form %d", ErrVersion, mark[0])
+	}
+
+	sections := make([][]byte, n)
+	for i := range sections {
+		if err := readShardSection(r, &sections[i]); err != nil {
+			return nil, err
+		}
+	}
+	return sections, expectEnd(r)
+}
+
+// cutSection splits off the first section of data that the caller vouches for.
+func cutSection(data []byte) (section, rest []byte) {
+	end := 4 + int(binary.LittleEndian.Uint32(data))
+	return data[4:end], data[end:]
+}
+
 func readShardSection(r io.Reader, section *[]byte) error {
 	var length [4]byte
 	if err := readShardBytes(r, length[:]); err != nil {
@@ -139,6 +146,18 @@ type headReader struct {
 	numbers []byte
 	texts   string
 	failed  bool
+}
+
+// newHeadReader takes ownership of both sections.
+func newHeadReader(numbers, texts []byte) *headReader {
+	return &headReader{numbers: numbers, texts: asString(texts)}
+}
+
+func (h *headReader) label() (ShardLabel, error) {
+	if analyzer := h.number(); analyzer != shardAnalyzer {
+		return ShardLabel{}, fmt.Errorf("%w: analyzer %d", ErrVersion, analyzer)
+	}
+	return ShardLabel{Owner: h.text(""), Generation: h.text(""), Revision: int64(h.number())}, nil
 }
 
 func (h *headReader) require(ok bool) {

@@ -60,10 +60,7 @@ func (s *Shard) EncodeHead() []byte {
 	seg := s.part.seg
 	w := new(headWriter)
 
-	w.count(shardAnalyzer)
-	w.text(s.Owner, "")
-	w.text(s.Generation, "")
-	w.number(uint64(s.Revision))
+	w.label(s.ShardLabel)
 	w.ascending(s.pageEnds)
 
 	w.documents(seg, s.models)
@@ -72,18 +69,30 @@ func (s *Shard) EncodeHead() []byte {
 	w.ascending(seg.terms.starts)
 	w.vectorSets(seg.vectors)
 
-	sections := [][]byte{w.numbers, w.texts, seg.terms.blob, seg.terms.postings, seg.compoundingTerms()}
-	size := 1
+	compounds := seg.compoundingTerms()
+	return appendSections([]byte{shardHeadMark}, w.numbers, w.texts, seg.terms.blob, seg.terms.postings, compounds)
+}
+
+// appendSections appends each section after its length.
+func appendSections(out []byte, sections ...[]byte) []byte {
+	size := 0
 	for _, section := range sections {
 		size += 4 + len(section)
 	}
 
-	out := append(make([]byte, 0, size), shardHeadMark)
+	out = slices.Grow(out, size)
 	for _, section := range sections {
 		out = binary.LittleEndian.AppendUint32(out, uint32(len(section)))
 		out = append(out, section...)
 	}
 	return out
+}
+
+func (w *headWriter) label(l ShardLabel) {
+	w.count(shardAnalyzer)
+	w.text(l.Owner, "")
+	w.text(l.Generation, "")
+	w.number(uint64(l.Revision))
 }
 
 // documents writes the documents, and their orders by id and by the words of their names.

@@ -298,6 +298,9 @@ func asBytes(x []int8) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(&x[0])), len(x))
 }
 
+// asString views bytes that never change as a string.
+func asString(x []byte) string { return unsafe.String(unsafe.SliceData(x), len(x)) }
+
 // asInt8 views bytes as int8.
 func asInt8(x []byte) []int8 {
 	if len(x) == 0 {

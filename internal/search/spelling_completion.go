@@ -277,6 +277,8 @@ func (d *termDict) startingNear(mark, prefix string, edits int, anyInitial bool)
 		letters := []rune(strings.Map(analysis.BaseLetter, prefix))
 		table := analysis.NewEditTable(prefix)
 		var bound []byte
+
+		d.expectPrefix(initial)
 		for i, end := d.search(initial), d.search(initial+"\xff"); i < end; {
 			n, matches := decidingPrefix(table, d.term(i)[len(mark):], edits)
 			if n == 0 {

@@ -26,7 +26,8 @@ type vectorSet struct {
 	maxScale float32 // largest of scales, which bounds the error of the high plane
 	oneEach  bool    // row i is the only vector of chunk i
 
-	codes *codes.Set // nil: the set is always scanned
+	codes  *codes.Set     // see [vectorSet.hasCodes]; without any, the set is always scanned
+	stored *storedVectors // nil unless the set is read in place
 }
 
 const (
@@ -239,14 +240,7 @@ func (v *vectorSet) best(q *queryVector, chunk uint32) (cosine float32, window i
 
 // bestAt is like best, for the chunk that row at belongs to.
 func (v *vectorSet) bestAt(q *queryVector, at int) (cosine float32, window int) {
-	chunk := v.chunks[at]
-	for at > 0 && v.chunks[at-1] == chunk {
-		at--
-	}
-	end := at + 1
-	for end < len(v.chunks) && v.chunks[end] == chunk {
-		end++
-	}
+	at, end := v.windowsAt(at)
 	for from := at; from < end; from += exactRows {
 		n := min(exactRows, end-from)
 		cosines := v.exact(q, from, n)
@@ -257,6 +251,19 @@ func (v *vectorSet) bestAt(q *queryVector, at int) (cosine float32, window int) 
 		}
 	}
 	return cosine, window
+}
+
+// windowsAt returns the rows [from, to) of the chunk that row at belongs to.
+func (v *vectorSet) windowsAt(at int) (from, to int) {
+	chunk := v.chunks[at]
+	from, to = at, at+1
+	for from > 0 && v.chunks[from-1] == chunk {
+		from--
+	}
+	for to < len(v.chunks) && v.chunks[to] == chunk {
+		to++
+	}
+	return from, to
 }
 
 // prefetch begins to load row i, if it is in memory.

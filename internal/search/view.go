@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,9 @@ type View struct {
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
 	liveOnly  *liveView
+
+	readsInPlace bool
+	reader       *BlockReader // see [View.ReadWith]
 
 	restricted    bool // see [View.Restrict]
 	masked        bool // total and the other statistics cover only the visible chunks
@@ -63,9 +67,15 @@ func (v *View) HasLegacyTerms() bool { return v.analyzer != analyzerCurrent }
 
 // live finds the segment and the index of the live document with that id.
 func (v *View) live(id string) (at int, doc uint32, ok bool) {
+	return v.liveFrom(0, id)
+}
+
+// liveFrom is like live, and tries a likely segment first.
+func (v *View) liveFrom(first int, id string) (at int, doc uint32, ok bool) {
 	for i := range v.segs {
-		if doc, found := v.segs[i].seg.find(id); found && !v.segs[i].deadDocs.has(doc) {
-			return i, doc, true
+		at = (first + i) % len(v.segs)
+		if doc, found := v.segs[at].seg.find(id); found && !v.segs[at].deadDocs.has(doc) {
+			return at, doc, true
 		}
 	}
 	return 0, 0, false
@@ -89,7 +99,8 @@ type Stats struct {
 	Vectors    int   // of live and dead chunks
 	Segments   int   //
 	DeadChunks int   // still in memory, never found
-	Bytes      int64 // memory held, in bytes
+	InPlace    int   // live chunks that are read in place
+	Bytes      int64 // memory held, including cached blocks
 }
 
 // Stats returns the size of the view. It reads no postings and no vectors.
@@ -101,8 +112,11 @@ func (v *View) Stats() Stats {
 		s.Chunks += sv.seg.Chunks() - sv.dead
 		s.DeadChunks += sv.dead
 		s.Vectors += sv.seg.Vectors()
+		if sv.seg.files != nil {
+			s.InPlace += sv.seg.Chunks() - sv.dead
+		}
 	}
-	s.Segments, s.Bytes = len(v.segs), v.bytes()
+	s.Segments, s.Bytes = len(v.segs), v.bytes()+v.cachedBytes()
 	return s
 }
 
@@ -114,9 +128,14 @@ func (v *View) bytes() (n int64) {
 	return n
 }
 
-// Err wraps [ErrUnreadable] once vectors of this view could not be read; else it is nil.
+// Err wraps [ErrUnreadable] if the view has lost spilled vectors or a stored shard. Otherwise it is the error of the
+// view's [BlockReader], if it has one.
 func (v *View) Err() error {
 	for i := range v.segs {
+		if f := v.segs[i].seg.files; f != nil && f.isLost.Load() {
+			return fmt.Errorf("%w: shard %s is missing or damaged", ErrUnreadable, f.Name)
+		}
+
 		for j := range v.segs[i].seg.vectors {
 			set := &v.segs[i].seg.vectors[j]
 			if err := cmp.Or(set.high.err(), set.low.err()); err != nil {
@@ -124,7 +143,7 @@ func (v *View) Err() error {
 			}
 		}
 	}
-	return nil
+	return v.reader.Err()
 }
 
 // Attempts yields the id and the attempt of each live document.
@@ -141,13 +160,14 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 
 // layOut assigns each segment its base and computes the totals that searches need.
 func (v *View) layOut() {
-	v.chunks, v.total, v.languages = 0, 0, nil
+	v.chunks, v.total, v.languages, v.readsInPlace = 0, 0, nil, false
 	v.liveOnly = new(liveView)
 	for i := range v.segs {
 		sv := &v.segs[i]
 		sv.base = uint32(v.chunks)
 		v.chunks += sv.seg.Chunks()
 		v.total += sv.seg.total
+		v.readsInPlace = v.readsInPlace || sv.seg.files != nil
 		for _, l := range sv.seg.languages {
 			if !slices.Contains(v.languages, l) {
 				v.languages = append(v.languages, l)

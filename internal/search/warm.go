@@ -5,7 +5,9 @@ func (v *View) Warm() {
 	for i := range v.segs {
 		s := v.segs[i].seg
 		s.profiles()
-		s.compounds()
-		s.tableChunks()
+		if s.files == nil {
+			s.compounds()
+			s.tableChunks()
+		}
 	}
 }

@@ -54,6 +54,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	if n.cfg.hasRole(clusterops.RoleHost) {
 		n.spawn("redaction backfill", n.grains.BackfillRedactions)
 		n.spawn("rescoring hand-over", n.grains.HandOverRescoringVectors)
+		n.spawn("shard conversion", n.grains.ConvertShards)
 	}
 	n.startCheckpoints()
 	n.startMeters()

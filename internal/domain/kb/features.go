@@ -86,6 +86,7 @@ const (
 
 	FeatureRescoringRows
 	FeatureIndexWakeups
+	FeatureShardBlocks
 
 	FeaturePartialAnswers
 
@@ -196,6 +197,8 @@ var features = [featureCount]struct {
 	FeatureRescoringRows: {FormatNinth, ""},
 	// An earlier release would never delete the wake-up row of an outdated index.
 	FeatureIndexWakeups: {FormatNinth, ""},
+	// An earlier release would take the blocks for leftovers, and rebuild the index from its chunks.
+	FeatureShardBlocks: {FormatNinth, ""},
 
 	// An earlier release would drop their counts whenever it saves the search log.
 	FeaturePartialAnswers: {FormatNinth, "listing the questions that were answered in part"},

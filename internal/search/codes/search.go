@@ -28,6 +28,8 @@ type Part struct {
 	Set     *Set
 	Allows  func(row int) bool // nil: all rows
 	Allowed int                // approximate number of allowed rows
+
+	Clusters Clusters // only for a set from [OpenHead]
 }
 
 // Candidate is a row of a part, with an estimate of its dot product with the query.
@@ -56,12 +58,17 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 	}
 	clusters, order := q.rank(parts)
 	goal, readAll := firstGoal(parts)
+	hasStored, wanted := slices.ContainsFunc(parts, func(p Part) bool { return p.Clusters != nil }), 0
 	for ; len(order) > 0; goal = growth * float64(s.allowed) {
 		if err := ctx.Err(); err != nil {
 			return Shortlist{}, err
 		}
 		before := len(s.seen)
 		for len(order) > 0 && float64(s.allowed) <= goal {
+			if hasStored && wanted == 0 {
+				wanted = s.wantAhead(clusters, order, goal-float64(s.allowed))
+			}
+			wanted--
 			s.visit(clusters[order.pop().number()])
 		}
 		if readAll {
@@ -84,7 +91,7 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 func firstGoal(parts []Part) (goal float64, readAll bool) {
 	rows, allowed := 0, 0
 	for _, p := range parts {
-		rows, allowed = rows+p.Set.rows.len(), allowed+p.Allowed
+		rows, allowed = rows+p.Set.size(), allowed+p.Allowed
 	}
 	return firstRound * math.Sqrt(float64(allowed)), rows <= maxRowsReadWhole
 }
@@ -132,7 +139,11 @@ func (s *search) visitAll(clusters []cluster, remaining heap) {
 	unread := make([]bool, len(clusters))
 	for _, e := range remaining {
 		unread[e.number()] = true
+		if c := clusters[e.number()]; s.parts[c.part].Clusters != nil {
+			s.parts[c.part].Clusters.Want(int(c.number))
+		}
 	}
+
 	for i, c := range clusters {
 		if unread[i] {
 			s.visit(c)
@@ -143,34 +154,38 @@ func (s *search) visitAll(clusters []cluster, remaining heap) {
 // visit reads the codes of a cluster.
 func (s *search) visit(c cluster) {
 	p, terms, size := &s.parts[c.part], s.query.terms, simd.BlockBytes(len(s.query.values))
-	from, to := int(p.Set.starts.at(int(c.number))), int(p.Set.starts.at(int(c.number)+1))
+	codes := p.codesOf(int(c.number), len(s.query.values))
+	from, to := codes.from, codes.to
 	s.read += to - from
-	s.allowed += p.estimateAllowed(from, to)
+	s.allowed += p.estimateAllowed(&codes, int(p.Set.starts.at(int(c.number))))
+
 	var estimates [simd.BlockRows]float32
 	for block := from / simd.BlockRows; block*simd.BlockRows < to; block++ {
 		terms.Floor = s.floor - c.dot
-		for above := simd.Estimate(p.Set.blocks[block*size:], s.query.tables, &terms, &estimates); above != 0; above &= above - 1 {
+		for above := simd.Estimate(codes.blocks[block*size:], s.query.tables, &terms, &estimates); above != 0; above &= above - 1 {
 			lane := bits.TrailingZeros32(above)
 			slot := block*simd.BlockRows + lane
 			if slot < from || slot >= to {
 				continue
 			}
-			if row := p.Set.rows.at(slot); p.Allows == nil || p.Allows(int(row)) {
+			if row := codes.rows.at(slot); p.Allows == nil || p.Allows(int(row)) {
 				s.offer(Candidate{Part: c.part, Row: int32(row), Estimate: c.dot + estimates[lane]})
 			}
 		}
 	}
 }
 
-// estimateAllowed samples how many of the slots [from, to) are allowed. Rounds count only allowed
-// rows, because a filter may exclude the nearest clusters entirely.
-func (p *Part) estimateAllowed(from, to int) (n int) {
+// estimateAllowed samples how many rows of a cluster are allowed. first is its first slot in the set. Rounds count
+// only allowed rows, because a filter may exclude the nearest clusters entirely.
+func (p *Part) estimateAllowed(c *clusterCodes, first int) (n int) {
 	const every = 64
 	if p.Allows == nil {
-		return to - from
+		return c.to - c.from
 	}
-	for slot := (from + every - 1) / every * every; slot < to; slot += every {
-		if p.Allows(int(p.Set.rows.at(slot))) {
+
+	skipped := (every - first%every) % every
+	for slot := c.from + skipped; slot < c.to; slot += every {
+		if p.Allows(int(c.rows.at(slot))) {
 			n += every
 		}
 	}

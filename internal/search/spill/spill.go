@@ -19,7 +19,7 @@ import (
 )
 
 // ErrUnreadable reports that vectors spilled to disk cannot be read.
-var ErrUnreadable = errors.New("search: vectors on disk cannot be read")
+var ErrUnreadable = errors.New("search: a part of the index cannot be read")
 
 // Store creates the files for rows that do not fit in memory.
 type Store struct {
