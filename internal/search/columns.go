@@ -47,6 +47,13 @@ type derived[T any] struct {
 // invalidate records a change that has already been made. It never blocks.
 func (d *derived[T]) invalidate() { d.changes.Add(1) }
 
+// isBuilt reports whether the value has ever been built.
+func (d *derived[T]) isBuilt() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.builtAt > 0
+}
+
 // get returns a value that reflects all changes before the call. build also returns the value's size.
 func (d *derived[T]) get(build func() (T, int64)) T {
 	needed := d.changes.Load()

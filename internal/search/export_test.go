@@ -30,3 +30,9 @@ func DropCodes(v *View) {
 
 // LacksCodes reports whether the first segment of v has vectors that should have codes, and do not.
 func LacksCodes(v *View) bool { return v.segs[0].seg.lacksCodes() }
+
+// HasCodes reports whether the first vectors of v have codes.
+func HasCodes(v *View) bool { return v.segs[0].seg.vectors[0].hasCodes() }
+
+// FreeAnySize makes m unload and spill indexes however small they are.
+func FreeAnySize(m *Memory) { m.minSpillBytes = 1 }

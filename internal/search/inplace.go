@@ -27,7 +27,8 @@ type shardFiles struct {
 	set *blocks.Set
 
 	terms     storedTerms
-	compounds storedCompounds
+	compounds wholeFile
+	outlines  wholeFile
 
 	compoundIndex atomic.Pointer[compoundIndex] // nil until a search has read it
 
@@ -164,4 +165,38 @@ func (v *View) closeShardsExcept(next *View) {
 			f.set.Close()
 		}
 	}
+}
+
+// wholeFileBlockBytes is the size of the blocks of a [wholeFile].
+const wholeFileBlockBytes = 64 << 10
+
+// wholeFile locates a file that is always read whole. It has the two sections of a [headWriter].
+type wholeFile struct {
+	file  *blocks.File // nil: the shard needs none
+	bytes int
+}
+
+func writeWholeFile(w *blocks.Writer, h *headWriter) wholeFile {
+	data := appendSections(nil, h.numbers, h.texts)
+	return wholeFile{file: w.Write(slices.Collect(slices.Chunk(data, wholeFileBlockBytes))), bytes: len(data)}
+}
+
+// want adds the file to the next batch, and reports whether any of it has yet to be read.
+func (f wholeFile) want(r *blocks.Reader) bool { return r.WantRange(f.file, 0, f.file.Len()) }
+
+// read returns the content of the file, or nil if the read has failed.
+func (f wholeFile) read(r *blocks.Reader) *headReader {
+	f.want(r)
+
+	data := make([]byte, 0, f.bytes)
+	for n := range f.file.Len() {
+		data = append(data, r.Get(f.file, n)...)
+	}
+	if r.Err() != nil {
+		return nil
+	}
+
+	numbers, rest := cutSection(data)
+	texts, _ := cutSection(rest)
+	return newHeadReader(numbers, texts)
 }

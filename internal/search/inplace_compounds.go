@@ -1,8 +1,6 @@
 package search
 
 import (
-	"slices"
-
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/blocks"
 )
@@ -11,20 +9,11 @@ import (
 // dictionary, and a few short documents of uncertain language are in most shards. So a shard repeats those words in a
 // file of their own. The first search builds the index from it, and all later ones share that.
 
-// compoundBlockBytes is the size of the blocks of that file, which is always read whole.
-const compoundBlockBytes = 64 << 10
-
-// storedCompounds locates that file.
-type storedCompounds struct {
-	file  *blocks.File // nil: no document may have compounds
-	bytes int
-}
-
 // writeCompounds stores what the compound index of a segment in memory is built from.
-func writeCompounds(w *blocks.Writer, s *Segment) storedCompounds {
+func writeCompounds(w *blocks.Writer, s *Segment) wholeFile {
 	var c compoundIndex
 	if c.chunks, c.english = s.compoundingChunks(); c.chunks == nil {
-		return storedCompounds{}
+		return wholeFile{}
 	}
 	c.findParts(&s.terms)
 
@@ -41,9 +30,7 @@ func writeCompounds(w *blocks.Writer, s *Segment) storedCompounds {
 	for _, at := range c.parts {
 		h.text(string(s.terms.term(int(at))[1:]), "")
 	}
-
-	data := appendSections(nil, h.numbers, h.texts)
-	return storedCompounds{file: w.Write(slices.Collect(slices.Chunk(data, compoundBlockBytes))), bytes: len(data)}
+	return writeWholeFile(w, h)
 }
 
 // noCompounds is the index of a segment without documents that may have compounds.
@@ -61,19 +48,16 @@ func (s *Segment) readCompounds() *compoundIndex {
 	}
 
 	request := s.terms.reader.request
-	if request.blocks.WantRange(stored.file, 0, stored.file.Len()) {
+	if stored.want(request.blocks) {
 		request.wantCompounds(s.terms.reader.position + 1)
 	}
 
-	data := make([]byte, 0, stored.bytes)
-	for n := range stored.file.Len() {
-		data = append(data, request.blocks.Get(stored.file, n)...)
-	}
-	if request.blocks.Err() != nil {
+	h := stored.read(request.blocks)
+	if h == nil {
 		return &noCompounds
 	}
 
-	s.files.compoundIndex.CompareAndSwap(nil, s.decodeCompounds(data))
+	s.files.compoundIndex.CompareAndSwap(nil, s.decodeCompounds(h))
 	return s.files.compoundIndex.Load()
 }
 
@@ -82,18 +66,14 @@ func (r *BlockReader) wantCompounds(from int) {
 	room := 4 << 20
 	for _, t := range r.shards[from:] {
 		if stored := t.files.compounds; room > 0 && stored.file != nil && t.files.compoundIndex.Load() == nil {
-			r.blocks.WantRange(stored.file, 0, stored.file.Len())
+			stored.want(r.blocks)
 			room -= stored.bytes
 		}
 	}
 }
 
 // decodeCompounds builds the index from what [writeCompounds] has stored.
-func (s *Segment) decodeCompounds(data []byte) *compoundIndex {
-	numbers, rest := cutSection(data)
-	texts, _ := cutSection(rest)
-	h := newHeadReader(numbers, texts)
-
+func (s *Segment) decodeCompounds(h *headReader) *compoundIndex {
 	c := &compoundIndex{chunks: s.chunksWithCompounds()}
 	for _, doc := range h.ascending() {
 		s.addChunksOf(&c.english, doc)

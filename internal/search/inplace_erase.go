@@ -88,12 +88,13 @@ func (s *Shard) WriteChanges(ctx context.Context, w *blocks.Writer) (root []byte
 		}
 	}
 
-	seg := next.part.seg
-	root = next.encodeRoot(writeTerms(w, &seg.terms), writeCompounds(w, seg), vectors)
+	root = next.writeRest(w, vectors)
 
-	obsolete = append(e.obsolete, files.terms.file.Prefix())
-	if files.compounds.file != nil {
-		obsolete = append(obsolete, files.compounds.file.Prefix())
+	obsolete = e.obsolete
+	for _, f := range [...]*blocks.File{files.terms.file, files.compounds.file, files.outlines.file} {
+		if f != nil {
+			obsolete = append(obsolete, f.Prefix())
+		}
 	}
 	return root, obsolete, cmp.Or(r.Err(), ctx.Err(), w.Flush())
 }

@@ -120,7 +120,7 @@ func (s *Segment) mergeBytes() int64 {
 
 	const bytesPerTerm = 9 // two offsets, and its share of the sparse index
 	terms := &s.files.terms
-	n := s.fixedBytes + int64(terms.termBytes+terms.postingBytes+bytesPerTerm*terms.count())
+	n := s.fixedBytes + int64(terms.termBytes+terms.postingBytes+bytesPerTerm*terms.count()+s.files.outlines.bytes)
 
 	for i := range s.vectors {
 		if set := &s.vectors[i]; set.needsCodes() {

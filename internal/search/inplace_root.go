@@ -16,7 +16,7 @@ import (
 
 // The root of a shard is [shardRootMark] and three sections, each after its length as a little-endian uint32:
 //
-//	numbers  varints, in the order of [Shard.encodeRoot]
+//	numbers  varints, in the order of [Shard.writeRest]
 //	texts    the strings that the numbers give the lengths of
 //	scales   a little-endian float32 for each vector
 //
@@ -38,7 +38,7 @@ func (s *Shard) WriteBlocks(ctx context.Context, w *blocks.Writer) (root []byte,
 		vectors[i].stored = writeVectors(w, &vectors[i], stopperOf(ctx))
 	}
 
-	root = s.encodeRoot(writeTerms(w, &seg.terms), writeCompounds(w, seg), vectors)
+	root = s.writeRest(w, vectors)
 	return root, cmp.Or(ctx.Err(), w.Flush())
 }
 
@@ -47,12 +47,15 @@ func stopperOf(ctx context.Context) func() bool {
 	return func() bool { return fair.Checkpoint(ctx) != nil }
 }
 
-func (s *Shard) encodeRoot(terms storedTerms, compounds storedCompounds, vectors []vectorSet) []byte {
+// writeRest stores the files of a shard besides those of its vectors, and returns its root.
+func (s *Shard) writeRest(to *blocks.Writer, vectors []vectorSet) (root []byte) {
+	seg := s.part.seg
 	w := new(headWriter)
 	w.label(s.ShardLabel)
-	w.documents(s.part.seg, s.models)
-	w.chunks(s.part.seg)
+	w.documents(seg, s.models, withoutOutlines)
+	w.chunks(seg)
 
+	terms := writeTerms(to, &seg.terms)
 	w.file(terms.file)
 	w.count(terms.termBytes)
 	w.count(terms.postingBytes)
@@ -61,8 +64,10 @@ func (s *Shard) encodeRoot(terms storedTerms, compounds storedCompounds, vectors
 		w.text(first, "")
 	}
 
-	w.file(compounds.file)
-	w.count(compounds.bytes)
+	for _, f := range [...]wholeFile{writeCompounds(to, seg), writeOutlines(to, seg)} {
+		w.file(f.file)
+		w.count(f.bytes)
+	}
 
 	var scales []byte
 	w.count(len(vectors))
@@ -119,7 +124,8 @@ func ReadShardRoot(r io.Reader, info ShardInfo, from blocks.Origin) (*Shard, err
 	h.chunks(seg)
 
 	files.terms = h.terms()
-	files.compounds = storedCompounds{file: h.file(), bytes: h.atMost(h.number(), maxShardSection)}
+	files.compounds = h.wholeFile()
+	files.outlines = h.wholeFile()
 	for range h.count() {
 		seg.vectors = append(seg.vectors, h.vectorSet(seg.Chunks()))
 	}
@@ -150,6 +156,10 @@ func (h *rootReader) file() *blocks.File {
 		return nil
 	}
 	return h.set.AddFile(h.number(), n-1)
+}
+
+func (h *rootReader) wholeFile() wholeFile {
+	return wholeFile{file: h.file(), bytes: h.atMost(h.number(), maxShardSection)}
 }
 
 func (h *rootReader) terms() (t storedTerms) {

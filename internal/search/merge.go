@@ -64,7 +64,10 @@ func (m *merger) mergeDocuments() {
 		v := &m.segs[i]
 		m.chunkAt[i] = make([]int32, v.seg.Chunks())
 		m.moved[i] = make([]int, len(v.seg.docs))
-		for d := range v.seg.docs {
+
+		// If the read fails, the caller discards the result.
+		metas, _ := v.seg.docsWithOutlines()
+		for d := range metas {
 			from, to := v.seg.docStart[d], v.seg.docStart[d+1]
 			if v.deadDocs.has(uint32(d)) {
 				m.moved[i][d] = -1
@@ -74,7 +77,7 @@ func (m *merger) mergeDocuments() {
 				continue
 			}
 			m.moved[i][d] = len(s.docs)
-			s.docs, m.descs = append(s.docs, v.seg.docs[d]), append(m.descs, v.seg.descs[d].Load())
+			s.docs, m.descs = append(s.docs, metas[d]), append(m.descs, v.seg.descs[d].Load())
 			for c := from; c < to; c++ {
 				m.chunkAt[i][c] = int32(len(s.lengths))
 				s.appendChunk(v.seg.lengths[c], v.seg.page(c))

@@ -63,7 +63,7 @@ func (s *Shard) EncodeHead() []byte {
 	w.label(s.ShardLabel)
 	w.ascending(s.pageEnds)
 
-	w.documents(seg, s.models)
+	w.documents(seg, s.models, withOutlines)
 	w.chunks(seg)
 	w.ascending(seg.terms.offsets)
 	w.ascending(seg.terms.starts)
@@ -95,8 +95,11 @@ func (w *headWriter) label(l ShardLabel) {
 	w.number(uint64(l.Revision))
 }
 
+// A head has the outlines of its documents, and a root does not.
+const withOutlines, withoutOutlines = true, false
+
 // documents writes the documents, and their orders by id and by the words of their names.
-func (w *headWriter) documents(s *Segment, models []string) {
+func (w *headWriter) documents(s *Segment, models []string, hasOutlines bool) {
 	w.count(len(s.docs))
 	previous, model := &docMeta{docTraits: new(docTraits)}, ""
 	for i := range s.docs {
@@ -108,7 +111,11 @@ func (w *headWriter) documents(s *Segment, models []string) {
 		w.text(d.title, desc.name)
 		w.text(d.mediaType, previous.mediaType)
 		w.text(d.language, previous.language)
-		w.text(d.outline, "")
+		if hasOutlines {
+			w.text(d.outline, "")
+		} else {
+			w.text("", "")
+		}
 		w.text(string(desc.metadata), "")
 		w.number(uint64(d.created ^ previous.created))
 		w.number(uint64(desc.version))

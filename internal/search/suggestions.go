@@ -114,10 +114,19 @@ func suggestionKey(text string) string {
 // dictionary returns the segment's texts of one kind. Each phrase lists its documents by id, so
 // that results do not depend on how documents are spread over segments.
 func (s *Segment) dictionary(kind SuggestionKind) *suggest.Dictionary {
+	// The outlines are read first, because no search may hold a lock while it waits for the store.
+	docs := s.docs
+	if kind == SuggestHeading && !s.browse.dictionaries[kind].isBuilt() {
+		var ok bool
+		if docs, ok = s.docsWithOutlines(); !ok {
+			return suggest.Build(nil)
+		}
+	}
+
 	return s.browse.dictionaries[kind].get(func() (*suggest.Dictionary, int64) {
 		var entries []suggest.Entry
 		for _, doc := range s.byID {
-			for chunk, text := range s.suggestibleTexts(doc, kind) {
+			for chunk, text := range s.suggestibleTexts(docs, doc, kind) {
 				if key := suggestionKey(text); key != "" {
 					entries = append(entries, suggest.Entry{Text: text, Key: key, Doc: doc, Chunk: chunk})
 				}
@@ -129,9 +138,9 @@ func (s *Segment) dictionary(kind SuggestionKind) *suggest.Dictionary {
 }
 
 // suggestibleTexts iterates over the chunk and text of a document's suggestions of one kind.
-func (s *Segment) suggestibleTexts(doc uint32, kind SuggestionKind) iter.Seq2[uint32, string] {
+func (s *Segment) suggestibleTexts(docs []docMeta, doc uint32, kind SuggestionKind) iter.Seq2[uint32, string] {
 	return func(yield func(uint32, string) bool) {
-		switch d := &s.docs[doc]; kind {
+		switch d := &docs[doc]; kind {
 		case SuggestTitle:
 			yield(0, d.title)
 		case SuggestName:

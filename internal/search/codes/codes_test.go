@@ -113,6 +113,37 @@ func TestP4_CodesAndAnswersAreTheSameOnEveryProcessor(t *testing.T) {
 	}
 }
 
+// pieces are the clusters of a set that was split.
+type pieces [][]byte
+
+func (pieces) Want(int) {}
+
+func (p pieces) Read(cluster int) []byte { return p[cluster] }
+
+// Shards of format 9 have these pieces, so changing their layout needs another mark of the root.
+func TestD5_ASetInPiecesGivesTheSameAnswers(t *testing.T) {
+	rows := drawn(8000, 160, 40)
+	set := Build(rows, never)
+	head, clusters := set.Split(rows.Width)
+	opened, err := OpenHead(head, 8000, rows.Width)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	q := queryOf(rows, 3)
+	got, err := q.Search(t.Context(), []Part{{Set: opened, Clusters: pieces(clusters), Allowed: 8000}}, 20)
+	if err != nil || !slices.Equal(got.Candidates, shortlist(t, q, set, 20).Candidates) {
+		t.Errorf("found %v, %v", got.Candidates, err)
+	}
+
+	if sum := crc32.ChecksumIEEE(append(slices.Concat(clusters...), head...)); sum != 0xc10fa9a0 {
+		t.Errorf("the pieces have the sum %08x", sum)
+	}
+	if _, err := OpenHead(head[1:], 8000, rows.Width); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a truncated head gives %v", err)
+	}
+}
+
 func TestP4_RowsThatAreAllEqualOrZeroAreFound(t *testing.T) {
 	for _, value := range []int8{0, 127} {
 		rows := drawn(600, 64, 1)
