@@ -125,12 +125,7 @@ func (t *table) put(old, now *Document, revision int64) {
 	if old == nil && (at < 0 || len(t.pages[at].rows) >= limits.PageRows) {
 		at, t.pages = at+1, append(t.pages, &page{epoch: t.epoch})
 	}
-	p := t.pages[at]
-	if p.epoch != t.epoch {
-		p = p.clone()
-		p.epoch = t.epoch
-		t.pages[at] = p
-	}
+	p := t.ownPage(at)
 	p.changed, t.size = revision, t.size-len(p.rows)
 	p.put(p.rowAt(seq), old, now)
 	if now != nil {
@@ -145,6 +140,29 @@ func (t *table) put(old, now *Document, revision int64) {
 		p.pack()
 	}
 	t.moveKeys(old, now, seq)
+
+	if old == nil && t.size == limits.Large {
+		t.packAll(limits)
+	}
+}
+
+// ownPage returns a page that is safe to change. The caller has called [table.own].
+func (t *table) ownPage(at int) *page {
+	if t.pages[at].epoch != t.epoch {
+		t.pages[at] = t.pages[at].clone()
+		t.pages[at].epoch = t.epoch
+	}
+	return t.pages[at]
+}
+
+// packAll packs the pages that were filled while the table was small. They may never change again, and decoding
+// their documents would be most of each activation.
+func (t *table) packAll(limits TableThresholds) {
+	for at, p := range t.pages {
+		if p.needsPacking(limits) {
+			t.ownPage(at).pack()
+		}
+	}
 }
 
 // clone returns an unsaved page with the same documents, which is safe to change.

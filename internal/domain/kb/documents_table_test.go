@@ -148,3 +148,19 @@ func TestADamagedPageCausesNoPanic(t *testing.T) {
 		t.Error("no page was refused")
 	}
 }
+
+func TestATableThatGrowsLargePacksItsFirstPagesToo_P25(t *testing.T) {
+	small := readyKB(t, largeTable-1)
+	before := slices.Collect(small.Documents.View().All)
+	if first := small.Documents.table.pages[0]; len(first.open) != len(first.rows) {
+		t.Fatal("a small table has packed documents")
+	}
+
+	large := readyKB(t, largeTable+1)
+	if open := len(large.Documents.table.pages[0].open); open > 0 {
+		t.Errorf("the first page has %d documents that are not packed", open)
+	}
+	if after := slices.Collect(large.Documents.View().All); !reflect.DeepEqual(after[:len(before)], before) {
+		t.Error("packing has changed the documents")
+	}
+}
