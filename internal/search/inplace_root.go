@@ -14,13 +14,15 @@ import (
 	"granary.dev/granary/internal/search/blocks"
 )
 
-// The root of a shard is [shardRootMark] and three sections, each after its length as a little-endian uint32:
+// The root of a shard is [shardRootMark] and four sections, each after its length as a little-endian uint32:
 //
 //	numbers  varints, in the order of [Shard.writeRest]
 //	texts    the strings that the numbers give the lengths of
+//	lengths  a little-endian uint16 for each chunk
 //	scales   a little-endian float32 for each vector
 //
-// It has the documents and chunks as a head does, and the directories of the shard's files.
+// It has the documents as a head does, and the directories of the shard's files. Every first search reads all roots, so
+// nothing that most chunks have is a varint.
 const shardRootMark = 3
 
 // ShardInfo is what the store knows of a shard without opening it.
@@ -53,7 +55,7 @@ func (s *Shard) writeRest(to *blocks.Writer, vectors []vectorSet) (root []byte) 
 	w := new(headWriter)
 	w.label(s.ShardLabel)
 	w.documents(seg, s.models, withoutOutlines)
-	w.chunks(seg)
+	lengths := w.rootChunks(seg)
 
 	terms := writeTerms(to, &seg.terms)
 	w.file(terms.file)
@@ -77,7 +79,22 @@ func (s *Shard) writeRest(to *blocks.Writer, vectors []vectorSet) (root []byte) 
 			scales = binary.LittleEndian.AppendUint32(scales, math.Float32bits(scale))
 		}
 	}
-	return appendSections([]byte{shardRootMark}, w.numbers, w.texts, scales)
+	return appendSections([]byte{shardRootMark}, w.numbers, w.texts, lengths, scales)
+}
+
+// rootChunks writes the chunks, and returns the section of their lengths.
+func (w *headWriter) rootChunks(s *Segment) (lengths []byte) {
+	w.ascending(s.docStart)
+	w.count(len(s.pages))
+	for _, page := range s.pages {
+		w.number(uint64(page))
+	}
+	w.languages(s)
+
+	for _, length := range s.lengths {
+		lengths = binary.LittleEndian.AppendUint16(lengths, length)
+	}
+	return lengths
 }
 
 // file writes a reference to a file, which may be nil.
@@ -93,7 +110,14 @@ func (w *headWriter) file(f *blocks.File) {
 func (w *headWriter) storedVectors(set *vectorSet) {
 	w.number(uint64(set.space))
 	w.count(set.dims)
-	w.ascending(set.chunks)
+
+	// Usually row n belongs to chunk n, and the number of rows says it all.
+	if isIdentity(set.chunks) {
+		w.count(len(set.chunks))
+	} else {
+		w.count(0)
+		w.ascending(set.chunks)
+	}
 
 	for _, files := range [...][]rowFile{set.stored.pages, set.stored.groups} {
 		w.count(len(files))
@@ -107,7 +131,7 @@ func (w *headWriter) storedVectors(set *vectorSet) {
 // ReadShardRoot reads what [Shard.WriteBlocks] returned, to the end of r. The shard reads its blocks from an origin, and
 // the caller vouches for them. Errors are those of [ReadShardHead].
 func ReadShardRoot(r io.Reader, info ShardInfo, from blocks.Origin) (*Shard, error) {
-	sections, err := readShardSections(r, shardRootMark, 3)
+	sections, err := readShardSections(r, shardRootMark, 4)
 	if err != nil {
 		return nil, err
 	}
@@ -116,12 +140,12 @@ func ReadShardRoot(r io.Reader, info ShardInfo, from blocks.Origin) (*Shard, err
 	seg := &Segment{browse: new(browseIndex), files: files}
 	s := &Shard{part: segView{seg: seg}}
 
-	h := &rootReader{headReader: newHeadReader(sections[0], sections[1]), scales: sections[2], set: files.set}
+	h := &rootReader{headReader: newHeadReader(sections[0], sections[1]), scales: sections[3], set: files.set}
 	if s.ShardLabel, err = h.label(); err != nil {
 		return nil, err
 	}
 	s.models = h.documents(seg)
-	h.chunks(seg)
+	h.rootChunks(seg, sections[2])
 
 	files.terms = h.terms()
 	files.compounds = h.wholeFile()
@@ -149,6 +173,24 @@ type rootReader struct {
 
 // maxFileBlocks bounds the memory that a wrong number can claim.
 const maxFileBlocks = 1 << 20
+
+func (h *rootReader) rootChunks(s *Segment, lengths []byte) {
+	chunks := len(lengths) / 2
+	s.docStart = h.ascending()
+	h.require(len(s.docStart) == len(s.docs)+1 && validOffsets(s.docStart, chunks))
+
+	for range h.count() {
+		s.pages = append(s.pages, uint32(h.number()))
+	}
+	h.require(s.pages == nil || len(s.pages) == chunks)
+	h.languages(s)
+
+	s.lengths = make([]uint16, chunks)
+	for i := range s.lengths {
+		s.lengths[i] = binary.LittleEndian.Uint16(lengths[2*i:])
+		s.total += uint64(s.lengths[i])
+	}
+}
 
 func (h *rootReader) file() *blocks.File {
 	n := h.atMost(h.number(), maxFileBlocks)
@@ -179,11 +221,20 @@ func (h *rootReader) terms() (t storedTerms) {
 }
 
 func (h *rootReader) vectorSet(chunks int) vectorSet {
-	set := vectorSet{space: pipeline.Space(h.number()), dims: h.atMost(h.number(), MaxDims), chunks: h.ascending()}
+	set := vectorSet{space: pipeline.Space(h.number()), dims: h.atMost(h.number(), MaxDims)}
+	set.chunks = make([]uint32, h.atMost(h.number(), chunks))
+	for i := range set.chunks {
+		set.chunks[i] = uint32(i)
+	}
+
+	if set.oneEach = len(set.chunks) > 0; !set.oneEach {
+		set.chunks = h.ascending()
+		h.require(isSortedUpTo(set.chunks, chunks-1))
+	}
 	rows := len(set.chunks)
 
 	set.stored = &storedVectors{stride: set.stride(), pages: h.rowFiles(rows), groups: h.rowFiles(rows)}
-	h.require(set.dims > 0 && set.stored.pages != nil && isSortedUpTo(set.chunks, chunks-1) && len(h.scales) >= 4*rows)
+	h.require(set.dims > 0 && set.stored.pages != nil && len(h.scales) >= 4*rows)
 	if h.failed {
 		return set
 	}
@@ -197,7 +248,6 @@ func (h *rootReader) vectorSet(chunks int) vectorSet {
 	}
 	h.scales = h.scales[4*rows:]
 
-	set.oneEach = isIdentity(set.chunks)
 	set.readWith(nil)
 	return set
 }

@@ -288,7 +288,10 @@ func (h *headReader) chunks(s *Segment) {
 	for range chunks {
 		s.appendChunk(uint16(h.number()), uint32(h.number()))
 	}
+	h.languages(s)
+}
 
+func (h *headReader) languages(s *Segment) {
 	for range h.count() {
 		s.languages = append(s.languages, h.text(""))
 	}

@@ -141,7 +141,10 @@ func (w *headWriter) chunks(s *Segment) {
 		w.number(uint64(length))
 		w.number(uint64(s.page(uint32(chunk))))
 	}
+	w.languages(s)
+}
 
+func (w *headWriter) languages(s *Segment) {
 	w.count(len(s.languages))
 	for _, language := range s.languages {
 		w.text(language, "")
