@@ -150,17 +150,19 @@ func TestADamagedPageCausesNoPanic(t *testing.T) {
 }
 
 func TestATableThatGrowsLargePacksItsFirstPagesToo_P25(t *testing.T) {
-	small := readyKB(t, largeTable-1)
-	before := slices.Collect(small.Documents.View().All)
-	if first := small.Documents.table.pages[0]; len(first.open) != len(first.rows) {
+	k := readyKB(t, largeTable-1)
+	before := slices.Collect(k.Documents.View().All)
+	if first := k.Documents.table.pages[0]; len(first.open) != len(first.rows) {
 		t.Fatal("a small table has packed documents")
 	}
 
-	large := readyKB(t, largeTable+1)
-	if open := len(large.Documents.table.pages[0].open); open > 0 {
+	if err := k.Apply(k.revision+1, time.Now().UTC(), &DocumentAdded{ID: "last", Version: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if open := len(k.Documents.table.pages[0].open); open > 0 {
 		t.Errorf("the first page has %d documents that are not packed", open)
 	}
-	if after := slices.Collect(large.Documents.View().All); !reflect.DeepEqual(after[:len(before)], before) {
+	if after := slices.Collect(k.Documents.View().All); !reflect.DeepEqual(after[:len(before)], before) {
 		t.Error("packing has changed the documents")
 	}
 }
