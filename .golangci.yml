@@ -48,7 +48,7 @@ linters:
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
         search-parts:
-          files: ["**/internal/search/{analysis,filter,highlight,shard,spill}/*.go", "!$test"]
+          files: ["**/internal/search/{analysis,blocks,filter,highlight,shard,spill}/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/internal/search/analysis, granary.dev/granary/internal/search/english]
           deny: [{pkg: granary.dev/granary/internal/search, desc: "the index imports these packages"}]

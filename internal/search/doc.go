@@ -1,4 +1,4 @@
-// Package search is the in-memory index of one knowledge base, owned by its grain. It provides
+// Package search is the index of one knowledge base, owned by its grain. It provides
 // BM25 keyword search, vector search over int8 vectors and 1-bit codes, filters, fusion and query
 // plans.
 //
@@ -31,7 +31,8 @@
 //
 // Popularity and groups belong to the scope, because they affect both the candidates and their order.
 //
-// Storage (segment, build, merge, snapshot, load, shard*) knows none of these types.
+// Storage (segment, build, merge, snapshot, load, shard*, inplace*) knows none of these types. A segment is either in
+// memory, or a stored shard that is read in place through the package blocks; see inplace.go.
 //
 // Invariants:
 //
@@ -45,6 +46,7 @@
 //   - Every candidate of a search has both its exact scores before fusion.
 //   - An index counts against its [Memory] until Close. Vectors spilled to disk are encrypted, and
 //     give the same results as in memory or fail with [ErrUnreadable].
+//   - A segment that is read in place gives the same keyword results as in memory, or its [BlockReader] has an error.
 //   - No goroutine runs while there is nothing to merge, and none after Close.
 //   - For any input, Load returns an index or a typed error and never panics, unless the caller
 //     vouches for the input ([Options.Authentic]).

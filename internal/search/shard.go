@@ -5,12 +5,14 @@ import (
 	"slices"
 )
 
-// A Shard is the stored form of a part of a large index: a segment, which a load copies into memory without analysing
-// or inverting anything. Its head has the documents with their descriptions, the terms and the posting lists. Each of
-// its pages has the vectors of some consecutive documents. An erasure therefore rewrites the head and one page.
+// A Shard is the stored form of a part of a large index: a segment, which needs no analysis or inversion to be
+// searched. It has one of two forms.
 //
-// A shard has no vector codes, because the centres of their clusters would retain a trace of erased documents. Until
-// a merge has built them, a search compares all vectors.
+// Since format 9, it is a root and files of blocks, which are read in place ([Shard.WriteBlocks]).
+//
+// Before that, and during the rollback window of an upgrade, it is a head and pages, which a load copies into memory.
+// The head has the documents with their descriptions, the terms and the posting lists. Each page has the vectors of some
+// consecutive documents. That form has no vector codes, so a search compares all vectors until a merge has built them.
 //
 // A Shard is not safe for concurrent use.
 type Shard struct {
