@@ -19,9 +19,10 @@ const (
 	vectorBlockBytes = 7800
 	// pageBlocks is the usual number of blocks in a plane of a page.
 	pageBlocks = 32
-	// groupBytes is the most vectors that one group has. An erasure reads them all, and trains their clusters again.
-	// With smaller groups, clusters would be coarser, so a search would have to read more of them.
-	groupBytes = 8 << 20
+	// groupBytes is the most vectors that one group has. An erasure reads them all and trains their clusters again, in
+	// a time that grows with the square of this. With smaller groups, clusters would be coarser, so a search would have
+	// to read more of them.
+	groupBytes = 4 << 20
 )
 
 // storedVectors is the directory of a vector set in the store.

@@ -177,6 +177,7 @@ func BenchmarkRecall(b *testing.B) {
 			texts.Questions,
 		)
 	})
+	b.Run("passages-in-place", func(b *testing.B) { inPlaceBesideTheScan(b, texts) })
 	for _, n := range searchtest.Sizes()[2:] {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			besideTheScan(b, grownIndex(b, n, texts.extended()).View(), texts.Questions)
@@ -205,4 +206,28 @@ func besideTheScan(b *testing.B, v *search.View, questions [][]float32) {
 			b.ReportMetric(coded[i].recall(exact), "recall@10")
 		})
 	}
+}
+
+// inPlaceBesideTheScan searches the codes of shards of the size that a cluster stores.
+func inPlaceBesideTheScan(b *testing.B, texts realVectors) {
+	const chunksPerShard = 8192
+
+	var docs []search.SegmentDoc
+	for i, windows := range texts.Passages {
+		docs = append(docs, repeated(fmt.Sprint(i), 1, 0, windows...))
+	}
+	st := storeShards(b, docs, chunksPerShard)
+	x := st.open(nil)
+
+	var got answers
+	for _, question := range texts.Questions {
+		v, _ := forRequest(b, x.View())
+		got.results = append(got.results, find(b, v, nearestTo(b, question, "")))
+	}
+
+	exact := indexOf(b, docs...)
+	search.DropCodes(exact)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(st.bytesRead)/float64(len(texts.Questions))/1e6, "MB-read/op")
+	b.ReportMetric(got.recall(answersTo(b, exact, texts.Questions, "")), "recall@10")
 }
