@@ -22,6 +22,8 @@ type op struct {
 	text  string         // set for Parse, and to the document for PutPoints
 	texts int            // number of inputs to Passages
 	bytes int            // that SaveIndex or ChangeIndexShards stores
+
+	change storeapi.ShardChange // set for ChangeIndexShards
 }
 
 // hook intercepts an operation. It may run it by calling do, return an error, or both.
@@ -398,11 +400,36 @@ func (s *faultyStore) OpenIndex(ctx context.Context, id storeapi.Identity) (data
 }
 
 func (s *faultyStore) ChangeIndexShards(ctx context.Context, fence storeapi.Fence, c storeapi.ShardChange) error {
-	o := op{ctx: ctx, name: "ChangeIndexShards", grain: fence.Identity}
-	for _, value := range c.Put {
-		o.bytes += len(value)
+	o := op{ctx: ctx, name: "ChangeIndexShards", grain: fence.Identity, change: c}
+	for _, values := range []map[string][]byte{c.Put, c.PutBlocks} {
+		for _, value := range values {
+			o.bytes += len(value)
+		}
 	}
 	return s.f.run(o, func() error { return s.Store.ChangeIndexShards(ctx, fence, c) })
+}
+
+// ReadIndexBlocks also adds to the counter "block bytes".
+func (s *faultyStore) ReadIndexBlocks(ctx context.Context, id storeapi.Identity, names []string) ([][]byte, error) {
+	var blocks [][]byte
+	err := s.f.run(op{ctx: ctx, name: "ReadIndexBlocks", grain: id}, func() (e error) {
+		blocks, e = s.Store.ReadIndexBlocks(ctx, id, names)
+		return e
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, block := range blocks {
+		s.f.increment("block bytes", len(block))
+	}
+	return blocks, nil
+}
+
+func (s *faultyStore) DeleteIndexBlocks(ctx context.Context, fence storeapi.Fence, prefix string) error {
+	return s.f.run(op{ctx: ctx, name: "DeleteIndexBlocks", grain: fence.Identity}, func() error {
+		return s.Store.DeleteIndexBlocks(ctx, fence, prefix)
+	})
 }
 
 func (s *faultyStore) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {

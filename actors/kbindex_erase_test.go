@@ -3,6 +3,7 @@ package actors_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -13,34 +14,30 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/storagetest"
 )
 
-// storedForms has a value of envOptions.largeIndex for each way to store an index of 48 notes.
-var storedForms = map[string]int{"snapshot": 64, "shards": 16}
+// storedForms has the options for each way to store an index of 48 notes.
+var storedForms = map[string]envOptions{
+	"snapshot": {largeIndex: 64},
+	"pages":    {largeIndex: 16, format: kb.FormatEighth},
+	"blocks":   {largeIndex: 16},
+}
 
-// storedIndex returns the snapshot and all shards of the knowledge base "notes".
-func storedIndex(t *testing.T, store storeapi.Store) string {
+// newestForms are those that are written once the upgrade is finished. Until then, there are no wake-up rows.
+var newestForms = []string{"snapshot", "blocks"}
+
+// storedIndex returns the snapshot and all shards of the knowledge base "notes", with their blocks.
+func storedIndex(t *testing.T, store *embedded.Store) string {
 	t.Helper()
-	names, err := store.IndexShards(t.Context(), identity("notes"))
-	if err != nil {
+	snapshot, err := storagetest.ReadIndex(t.Context(), store, identity("notes"))
+	if err != nil && !errors.Is(err, storeapi.ErrNotFound) {
 		t.Fatal(err)
 	}
 
-	ids := []storeapi.Identity{identity("notes")}
-	for _, name := range names {
-		ids = append(ids, identity("notes").Shard(name))
-	}
-
-	var all strings.Builder
-	for _, id := range ids {
-		data, err := storagetest.ReadIndex(t.Context(), store, id)
-		if err != nil && !errors.Is(err, storeapi.ErrNotFound) {
-			t.Fatal(err)
-		}
-		all.Write(data)
-	}
-	return all.String()
+	values := slices.Collect(maps.Values(storedShards(t, store, identity("notes"))))
+	return string(snapshot) + strings.Join(values, "")
 }
 
 // withStoredNotes runs a test on the notes 10 to 57, whose index is stored and not loaded.
@@ -100,10 +97,10 @@ func (env *testEnv) hasCheckpointWakeup() bool {
 
 func TestAnErasureLeavesAUsableIndexWhereverItCrashes_N9_I3(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for form, opts := range storedForms {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
-			withStoredNotes(t, envOptions{largeIndex: largeIndex}, func(t *testing.T, env *testEnv, c *client) {
+			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
 				// Each round deletes one more note, and crashes one operation later.
 				var gone []int
 				for n := 1; n < 48; n++ {
@@ -158,21 +155,23 @@ func TestDeletionsShareOneRewriteOfTheStoredIndex_N9_P17(t *testing.T) {
 
 func TestABurstOfDeletionsSharesTheRewritesOfShards_N9_P17(t *testing.T) {
 	t.Parallel()
-	withStoredNotes(t, envOptions{largeIndex: 48}, func(t *testing.T, env *testEnv, c *client) {
-		env.faults.on("DeleteAttempts", func(_ op, do func() error) error {
-			time.Sleep(20 * time.Millisecond)
-			return do()
-		})
-		for _, i := range everySecondNote() {
-			c.removeNotes(i)
-			time.Sleep(10 * time.Millisecond)
-		}
+	forEachShardForm(t, envOptions{largeIndex: 48}, func(t *testing.T, opts envOptions) {
+		withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
+			env.faults.on("DeleteAttempts", func(_ op, do func() error) error {
+				time.Sleep(20 * time.Millisecond)
+				return do()
+			})
+			for _, i := range everySecondNote() {
+				c.removeNotes(i)
+				time.Sleep(10 * time.Millisecond)
+			}
 
-		time.Sleep(time.Minute)
-		if rewrites, shards := env.faults.count("ChangeIndexShards"), len(env.shardHeads()); rewrites != shards {
-			t.Errorf("%d shards were rewritten %d times", shards, rewrites)
-		}
-		env.wantLoadWithoutRows(c, everySecondNote()...)
+			time.Sleep(time.Minute)
+			if rewrites, shards := env.faults.count("ChangeIndexShards"), len(env.shardHeads()); rewrites != shards {
+				t.Errorf("%d shards were rewritten %d times", shards, rewrites)
+			}
+			env.wantLoadWithoutRows(c, everySecondNote()...)
+		})
 	})
 }
 
@@ -201,66 +200,97 @@ func TestATrickleOfDeletionsIsCollectedUnlessAWriteWaits_N9(t *testing.T) {
 
 func TestAMassErasureRewritesShardsWithoutLoadingThem_N9_N5_I3(t *testing.T) {
 	t.Parallel()
-	opts := envOptions{children: 4, slots: 8, largeIndex: 48, indexBytes: 1 << 30}
-	withEnv(t, opts, func(t *testing.T, env *testEnv) {
-		// These vectors fill many pages.
-		c, text := env.createKB("notes"), func(i int) string { return noteText(i) + " " + manyWindows }
-		for i := 10; i < 58; i++ {
-			c.version(fmt.Sprint("note", i), text(i))
-		}
-		time.Sleep(time.Minute)
-		env.restart()
 
-		before, largest := env.shardHeads(), 0
-		env.faults.on("ChangeIndexShards", func(o op, do func() error) error {
-			largest = max(largest, o.bytes)
-			return do()
+	// So many chunks in each note give more vectors than one commit may replace.
+	for form, chunks := range map[string]int{"pages": 1, "blocks": 48} {
+		t.Run(form, func(t *testing.T) {
+			t.Parallel()
+			opts := envOptions{largeIndex: 48 * chunks, indexBytes: 1 << 30, format: shardFormats[form]}
+			withEnv(t, opts, func(t *testing.T, env *testEnv) { checkMassErasure(t, env, chunks) })
 		})
-		c.removeNotes(everySecondNote()...)
-		time.Sleep(time.Minute)
+	}
+}
 
-		if after := env.shardHeads(); len(after) != len(before) || slices.Equal(after, before) {
-			t.Errorf("shards %v became %v", before, after)
-		}
-		if all := len(storedIndex(t, env.store)); largest > all/4 {
-			t.Errorf("one commit wrote %d of %d bytes", largest, all)
-		}
-		if env.grains.Stats().Indexes.Indexes > 0 || env.faults.count("Chunks") > 0 {
-			t.Error("the erasure loaded the index, or read rows")
-		}
+func checkMassErasure(t *testing.T, env *testEnv, chunksPerNote int) {
+	c := env.createKB("notes")
+	text := func(i int) string { return noteText(i) + " " + manyWindows + strings.Repeat(" more", 18) + "." }
+	for i := 10; i < 58; i++ {
+		c.version(fmt.Sprint("note", i), strings.Repeat(text(i)+"\n\n", chunksPerNote))
+	}
+	time.Sleep(time.Minute)
+	env.restart()
 
-		env.wantLoadWithoutRows(c, everySecondNote()...)
-		c.wantNearest(text(57))
+	before, largest := env.shardHeads(), 0
+	env.faults.on("ChangeIndexShards", func(o op, do func() error) error {
+		largest = max(largest, o.bytes)
+		return do()
 	})
+	c.removeNotes(everySecondNote()...)
+	time.Sleep(time.Minute)
+
+	if after := env.shardHeads(); len(after) != len(before) || slices.Equal(after, before) {
+		t.Errorf("shards %v became %v", before, after)
+	}
+
+	// Pages are written one by one, and blocks in batches of about 1 MiB.
+	all := len(storedIndex(t, env.store))
+	limit := all / 4
+	if len(env.blocks()) > 0 {
+		limit = min(all/2, 1100<<10)
+	}
+	if largest > limit {
+		t.Errorf("one commit wrote %d of %d bytes", largest, all)
+	}
+	if env.grains.Stats().Indexes.Indexes > 0 || env.faults.count("Chunks") > 0 {
+		t.Error("the erasure loaded the index, or read rows")
+	}
+
+	env.wantLoadWithoutRows(c, everySecondNote()...)
+	c.wantNearest(text(57))
 }
 
 func TestALoadRereadsAShardThatAnErasureReplaces_N9(t *testing.T) {
 	t.Parallel()
-	withStoredNotes(t, envOptions{largeIndex: 16}, func(t *testing.T, env *testEnv, c *client) {
-		page := env.faults.hold("LoadIndex", func(o op) bool { return isPage(o.grain.ID) })
-		search := c.startCall(searchCall("note", 0))
-		<-page.entered
+	isRoot := func(o op) bool { return o.grain.ID != "notes" }
+	for name, at := range map[string]struct {
+		format    int
+		operation string
+		match     func(op) bool
+	}{
+		"a page":  {kb.FormatEighth, "LoadIndex", func(o op) bool { return isPage(o.grain.ID) }},
+		"a root":  {kb.FormatNinth, "LoadIndex", isRoot},
+		"a block": {kb.FormatNinth, "ReadIndexBlocks", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts := envOptions{largeIndex: 16, format: at.format}
+			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
+				read := env.faults.hold(at.operation, at.match)
+				search := c.startCall(searchCall("note", 0))
+				<-read.entered
 
-		c.removeNotes(everySecondNote()...)
-		time.Sleep(time.Second)
-		page.release()
+				c.removeNotes(everySecondNote()...)
+				time.Sleep(time.Second)
+				read.release()
 
-		if got := <-search; got.err != nil || len(got.reply.GetSearch().GetHits()) != 24 {
-			t.Errorf("%d hits, %v", len(got.reply.GetSearch().GetHits()), got.err)
-		}
+				if got := <-search; got.err != nil || len(got.reply.GetSearch().GetHits()) != 24 {
+					t.Errorf("%d hits, %v", len(got.reply.GetSearch().GetHits()), got.err)
+				}
 
-		// The load began before the deletions, so it looks for the chunks of the deleted notes, and finds none.
-		if n := env.faults.count("VectorsByHash"); n > 0 {
-			t.Errorf("the load read vectors %d times", n)
-		}
-	})
+				// The load began before the deletions, so it looks for the chunks of the deleted notes, and finds none.
+				if n := env.faults.count("VectorsByHash"); n > 0 {
+					t.Errorf("the load read vectors %d times", n)
+				}
+			})
+		})
+	}
 }
 
 func TestAnErasureThatCannotRewriteDeletesTheIndexAndRepairsIt_N9_I3(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for _, form := range newestForms {
 		t.Run(form, func(t *testing.T) {
-			opts := envOptions{largeIndex: largeIndex, waker: true}
+			opts := storedForms[form]
+			opts.waker = true
 			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
 				// A full disk refuses whatever is written, but not a deletion.
 				refuse := func(o op, do func() error) error {
@@ -291,9 +321,9 @@ func TestAnErasureThatCannotRewriteDeletesTheIndexAndRepairsIt_N9_I3(t *testing.
 
 func TestOneFailedWriteDoesNotCostTheStoredIndex_N9(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for form, opts := range storedForms {
 		t.Run(form, func(t *testing.T) {
-			withStoredNotes(t, envOptions{largeIndex: largeIndex}, func(t *testing.T, env *testEnv, c *client) {
+			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
 				env.faults.failOnce("SaveIndex", nil, storeapi.ErrUnavailable, false)
 				env.faults.failOnce("ChangeIndexShards", nil, storeapi.ErrUnavailable, false)
 
@@ -309,9 +339,10 @@ func TestOneFailedWriteDoesNotCostTheStoredIndex_N9(t *testing.T) {
 
 func TestUpdatesThatACrashKeptFromTheStoredIndexAreSavedWithoutASearch_N9(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for _, form := range newestForms {
 		t.Run(form, func(t *testing.T) {
-			opts := envOptions{largeIndex: largeIndex, waker: true}
+			opts := storedForms[form]
+			opts.waker = true
 			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
 				c.version("added", page("walrus", 8))
 				if env.crash(); strings.Contains(storedIndex(t, env.store), "walrus") {

@@ -1,10 +1,12 @@
 package actors_test
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -40,39 +42,50 @@ func (env *testEnv) createNotes(from, to int) *client {
 
 func TestAPreloadCatchesUpWithThePreviousOwner_A4_INV8(t *testing.T) {
 	t.Parallel()
-	withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
-		c := env.createNotes(10, 60)
-		c.setTeam("note14", "red")
-		epoch := env.owner("notes").Epoch
-		if env.preload(); env.owner("notes").Epoch != epoch {
-			t.Fatal("a preload must not acquire")
-		}
+	forEachShardForm(t, preloadOptions, func(t *testing.T, opts envOptions) {
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
+			c := env.createNotes(10, 60)
+			c.setTeam("note14", "red")
+			epoch := env.owner("notes").Epoch
+			if env.preload(); env.owner("notes").Epoch != epoch {
+				t.Fatal("a preload must not acquire")
+			}
 
-		c.do(c.remove("note11"))
-		c.do(c.remove("note12"))
-		time.Sleep(5 * time.Second)
-		c.version("note12", "the note of recreated")
-		c.version("note13", "the note of replaced")
-		c.version("note60", "the note of day60x")
-		c.setTeam("note14", "blue")
-		env.keepPreloadUntilPassivation()
+			preloaded := env.shardHeads()
+			c.do(c.remove("note11"))
+			c.do(c.remove("note12"))
+			time.Sleep(5 * time.Second)
+			c.version("note12", "the note of recreated")
+			c.version("note13", "the note of replaced")
+			c.version("note60", "the note of day60x")
+			c.setTeam("note14", "blue")
+			env.keepPreloadUntilPassivation()
 
-		states, shards := env.faults.count("LoadSnapshot"), env.faults.count("LoadIndex")
-		c.wantNotes(14, 61)
-		for _, word := range []string{"day11x", "day12x", "day13x"} {
-			c.wantWord(word)
-		}
-		c.wantWord("recreated", "note12@1")
-		c.wantWord("replaced", "note13@2")
-		c.wantTeam("red", 0)
-		c.wantTeam("blue", 1)
-		c.wantNearest("the note of day60x")
+			// A shard that is read in place must be opened again if it has been replaced.
+			replaced := 0
+			for _, name := range env.shardHeads() {
+				if opts.format >= kb.FormatNinth && !slices.Contains(preloaded, name) {
+					replaced++
+				}
+			}
 
-		// The tenant was passivated too, and reads its snapshot.
-		states, shards = env.faults.count("LoadSnapshot")-states, env.faults.count("LoadIndex")-shards
-		if states > 1 || shards > 0 {
-			t.Errorf("the activation read %d snapshots and %d values of the index", states, shards)
-		}
+			states, shards := env.faults.count("LoadSnapshot"), env.faults.count("LoadIndex")
+			c.wantNotes(14, 61)
+			for _, word := range []string{"day11x", "day12x", "day13x"} {
+				c.wantWord(word)
+			}
+			c.wantWord("recreated", "note12@1")
+			c.wantWord("replaced", "note13@2")
+			c.wantTeam("red", 0)
+			c.wantTeam("blue", 1)
+			c.wantNearest("the note of day60x")
+
+			// The tenant was passivated too, and reads its snapshot.
+			states, shards = env.faults.count("LoadSnapshot")-states, env.faults.count("LoadIndex")-shards
+			if states > 1 || shards > replaced {
+				t.Errorf("the activation read %d snapshots and %d values of the index", states, shards)
+			}
+		})
 	})
 }
 

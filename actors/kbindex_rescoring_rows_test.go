@@ -114,6 +114,9 @@ func TestALateRescoringVectorIsNeverStoredAfterItsErasure_I3(t *testing.T) {
 	}
 }
 
+// formsOfFormatEight has a value of envOptions.largeIndex for each way in which that format stores 48 notes.
+var formsOfFormatEight = map[string]int{"snapshot": 64, "pages": 16}
+
 // upgradeWithoutRescoringRows finishes the upgrade from format 8, whose release wrote no such rows.
 func (env *testEnv) upgradeWithoutRescoringRows(scope storeapi.Scope) {
 	env.opts.format = kb.FormatNinth
@@ -125,7 +128,7 @@ func (env *testEnv) upgradeWithoutRescoringRows(scope storeapi.Scope) {
 
 func TestAnUpgradeHandsOverTheRescoringVectorsOfIdleIndexes_N9(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for form, largeIndex := range formsOfFormatEight {
 		t.Run(form, func(t *testing.T) {
 			opts := envOptions{rescorer: true, largeIndex: largeIndex, format: kb.FormatEighth, indexBytes: 1 << 30}
 			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
@@ -151,7 +154,7 @@ func TestAnUpgradeHandsOverTheRescoringVectorsOfIdleIndexes_N9(t *testing.T) {
 
 func TestAnIndexOfFormatEightHandsItsRescoringVectorsOverOnce_N9(t *testing.T) {
 	t.Parallel()
-	for form, largeIndex := range storedForms {
+	for form, largeIndex := range formsOfFormatEight {
 		t.Run(form, func(t *testing.T) {
 			opts := envOptions{rescorer: true, largeIndex: largeIndex, format: kb.FormatEighth}
 			withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {

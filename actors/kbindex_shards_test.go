@@ -1,6 +1,7 @@
 package actors_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,103 +15,201 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/storagetest"
 )
 
-// shards returns the stored heads and pages of the index, by name.
-func (env *testEnv) shards() map[string]string {
-	names, err := env.store.IndexShards(env.t.Context(), identity("notes"))
+// shardFormats has a value of envOptions.format for each form of a shard.
+var shardFormats = map[string]int{"pages": kb.FormatEighth, "blocks": kb.FormatNinth}
+
+// forEachShardForm runs a test with each form of a shard.
+func forEachShardForm(t *testing.T, opts envOptions, test func(t *testing.T, opts envOptions)) {
+	t.Helper()
+	for form, format := range shardFormats {
+		opts := opts
+		opts.format = format
+		t.Run(form, func(t *testing.T) { test(t, opts) })
+	}
+}
+
+// blockMark precedes the name of a block in the id of its row.
+const blockMark = "~"
+
+// storedShards returns the values and blocks of a knowledge base's shards, by the ids of their rows. It lists them as
+// re-encryption does, so it also finds blocks that nothing refers to.
+func storedShards(t *testing.T, store *embedded.Store, id storeapi.Identity) map[string]string {
+	t.Helper()
+	rows, err := store.SealedIndexes(t.Context(), id.Tenant, nil, 1<<20)
+
 	out := make(map[string]string)
-	for _, name := range names {
-		data, readErr := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name))
-		err = errors.Join(err, readErr)
-		out[name] = string(data)
+	for _, row := range rows {
+		kind, name := row.At[0], row.At[1]
+		if kind != id.Shard(name).Kind {
+			continue
+		}
+
+		if block, ok := strings.CutPrefix(name, blockMark); ok {
+			data, readErr := store.ReadIndexBlocks(t.Context(), id, []string{block})
+			out[name], err = string(bytes.Join(data, nil)), errors.Join(err, readErr)
+		} else {
+			data, readErr := storagetest.ReadIndex(t.Context(), store, id.Shard(name))
+			out[name], err = string(data), errors.Join(err, readErr)
+		}
 	}
 	if err != nil {
-		env.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return out
 }
 
-func isPage(name string) bool { return strings.Contains(name, ".") }
-
-func (env *testEnv) shardHeads() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(env.shards())), isPage)
+// shards is [storedShards] for the knowledge base "notes".
+func (env *testEnv) shards() map[string]string {
+	env.t.Helper()
+	return storedShards(env.t, env.store, identity("notes"))
 }
 
-// shardsWith counts the values that contain a word. A page stores an id and its random attempt without a separator,
-// so a test that looks for note50 must have no note5.
-func (env *testEnv) shardsWith(word string) (n int) {
-	for _, content := range env.shards() {
-		if strings.Contains(content, word) {
-			n++
+func isBlock(name string) bool  { return strings.HasPrefix(name, blockMark) }
+func isMarker(name string) bool { return strings.HasPrefix(name, "marker-") }
+func isPage(name string) bool   { return !isBlock(name) && strings.Contains(name, ".") }
+func isHead(name string) bool   { return !isBlock(name) && !isMarker(name) && !isPage(name) }
+
+// shardHeads returns the names of the heads and roots.
+func (env *testEnv) shardHeads() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(env.shards())), func(name string) bool { return !isHead(name) })
+}
+
+// blocks returns the stored blocks, by name.
+func (env *testEnv) blocks() map[string]string {
+	blocks := make(map[string]string)
+	for id, content := range env.shards() {
+		if name, ok := strings.CutPrefix(id, blockMark); ok {
+			blocks[name] = content
 		}
 	}
-	return n
+	return blocks
 }
 
-func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
+// buildOf returns the random number that all values and blocks of a shard have in their names.
+func buildOf(name string) string {
+	switch fields := strings.Split(name, "-"); {
+	case isBlock(name):
+		return strings.TrimPrefix(fields[0], blockMark)
+	case isMarker(name):
+		return fields[1]
+	default:
+		return fields[4]
+	}
+}
+
+// shardsWith counts the shards that contain a word, including incomplete ones. A page stores an id and its random
+// attempt without a separator, so a test that looks for note50 must have no note5.
+func (env *testEnv) shardsWith(word string) int {
+	builds := make(map[string]bool)
+	for name, content := range env.shards() {
+		if strings.Contains(content, word) {
+			builds[buildOf(name)] = true
+		}
+	}
+	return len(builds)
+}
+
+// namesInShardWith returns the names of all values and blocks of the shard that contains a word.
+func (env *testEnv) namesInShardWith(word string) []string {
+	env.t.Helper()
+	all := env.shards()
+	for found, content := range all {
+		if strings.Contains(content, word) {
+			isOther := func(name string) bool { return buildOf(name) != buildOf(found) }
+			return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), isOther)
+		}
+	}
+
+	env.t.Fatalf("no shard has %s", word)
+	return nil
+}
+
+// removal returns the change that removes a value or a block.
+func removal(name string) storeapi.ShardChange {
+	if block, ok := strings.CutPrefix(name, blockMark); ok {
+		return storeapi.ShardChange{RemoveBlocks: []string{block}}
+	}
+	return storeapi.ShardChange{Remove: []string{name}}
+}
+
+func TestErasureRewritesOnlyAPartOfOneShard_N5_I3(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, env *testEnv) {
-		c := env.createKB("notes")
-		c.queueNotes(env, 10, 130)()
-		time.Sleep(20 * time.Second)
-		before := env.shards()
-		if len(env.shardHeads()) != 3 || env.shardsWith("day50x") != 1 || env.shardsWith("note50") != 1 {
-			t.Fatalf("shards: %v; %d values have the word, %d the id",
-				env.shardHeads(), env.shardsWith("day50x"), env.shardsWith("note50"))
-		}
-		env.faults.on("Append", func(o op, do func() error) error {
-			if hasEvent("document.deleted")(o) && env.shardsWith("day50x") > 0 {
-				t.Error("the receipt precedes the erasure")
+	forEachShardForm(t, envOptions{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, opts envOptions) {
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
+			c.queueNotes(env, 10, 130)()
+			time.Sleep(20 * time.Second)
+			before := env.shards()
+			if len(env.shardHeads()) != 3 || env.shardsWith("day50x") != 1 || env.shardsWith("note50") != 1 {
+				t.Fatalf("shards: %v; %d have the word, %d the id",
+					env.shardHeads(), env.shardsWith("day50x"), env.shardsWith("note50"))
 			}
-			return do()
+			env.faults.on("Append", func(o op, do func() error) error {
+				if hasEvent("document.deleted")(o) && env.shardsWith("day50x") > 0 {
+					t.Error("the receipt precedes the erasure")
+				}
+				return do()
+			})
+			c.do(c.remove("note50"))
+			time.Sleep(20 * time.Second)
+			changed := env.shards()
+			maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
+
+			// A head and a page, or a root and a block each of terms, compounds and vectors.
+			want := map[int]int{kb.FormatEighth: 2, kb.FormatNinth: 4}[opts.format]
+			if len(changed) != want || env.shardsWith("day50x")+env.shardsWith("note50") != 0 ||
+				env.shardsWith("day51x") != 1 {
+				t.Errorf("%d values changed", len(changed))
+			}
+			if after := env.shards(); len(after) != len(before) {
+				t.Errorf("%d values became %d", len(before), len(after))
+			}
+
+			env.crash()
+			reads := env.faults.count("VectorsByHash")
+			c.wantNotes(10, 130, 50)
+			c.wantNearest("the note of day51x")
+			if n := env.faults.count("VectorsByHash") - reads; n > 0 {
+				t.Errorf("the load read vectors %d times", n)
+			}
+			c.do(c.deleteKB())
+			if time.Sleep(time.Minute); len(env.shards()) > 0 {
+				t.Error("shards outlive their knowledge base")
+			}
 		})
-		c.do(c.remove("note50"))
-		time.Sleep(20 * time.Second)
-		changed := env.shards()
-		maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
-		if len(changed) != 2 || env.shardsWith("day50x")+env.shardsWith("note50") != 0 ||
-			env.shardsWith("day51x") != 1 {
-			t.Errorf("%d values changed", len(changed))
-		}
-		env.crash()
-		reads := env.faults.count("VectorsByHash")
-		c.wantNotes(10, 130, 50)
-		c.wantNearest("the note of day51x")
-		if n := env.faults.count("VectorsByHash") - reads; n > 0 {
-			t.Errorf("the load read vectors %d times", n)
-		}
-		c.do(c.deleteKB())
-		if time.Sleep(time.Minute); len(env.shards()) > 0 {
-			t.Error("shards outlive their knowledge base")
-		}
 	})
 }
 
-// Re-encryption removes damaged values, and a crash leaves pages without their head.
+// Re-encryption removes damaged values, and a crash leaves pages or blocks without their head or root.
 func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 	t.Parallel()
-	for name, suffix := range map[string]string{"a page": ".0000000000000000", "its head": ""} {
+	for name, lacking := range map[string]struct {
+		format int
+		is     func(name string) bool
+	}{
+		"a page":     {kb.FormatEighth, isPage},
+		"its head":   {kb.FormatEighth, isHead},
+		"a block":    {kb.FormatNinth, isBlock},
+		"its root":   {kb.FormatNinth, isHead},
+		"its marker": {kb.FormatNinth, isMarker},
+	} {
 		t.Run(name, func(t *testing.T) {
-			withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
+			opts := envOptions{children: 4, slots: 8, largeIndex: 16, format: lacking.format}
+			withEnv(t, opts, func(t *testing.T, env *testEnv) {
 				c := env.createKB("notes")
 				c.queueNotes(env, 10, 58)()
 				time.Sleep(20 * time.Second)
+
 				var fence storeapi.Fence
 				env.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
 				c.version("note10", "the note of day10y")
-				for name, content := range env.shards() {
-					if strings.Contains(content, "day30x") {
-						c.do(
-							env.store.ChangeIndexShards(
-								t.Context(),
-								fence,
-								storeapi.ShardChange{Remove: []string{name + suffix}},
-							),
-						)
-					}
-				}
+				names := env.namesInShardWith("day30x")
+				c.do(env.store.ChangeIndexShards(t.Context(), fence, removal(names[slices.IndexFunc(names, lacking.is)])))
+
 				c.do(c.remove("note30"))
 				time.Sleep(time.Second)
 				if env.countEvents("notes", "document.deleted") != 1 ||
@@ -128,18 +227,20 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 
 func TestErasingAllDocumentsOfAShardRemovesIt_N5_I3(t *testing.T) {
 	t.Parallel()
-	withStoredNotes(t, envOptions{largeIndex: 16}, func(t *testing.T, env *testEnv, c *client) {
-		var gone []int
-		for i := 10; i < 50; i++ {
-			gone = append(gone, i)
-		}
-		before := env.shardHeads()
-		c.removeNotes(gone...)
+	forEachShardForm(t, envOptions{largeIndex: 16}, func(t *testing.T, opts envOptions) {
+		withStoredNotes(t, opts, func(t *testing.T, env *testEnv, c *client) {
+			var gone []int
+			for i := 10; i < 50; i++ {
+				gone = append(gone, i)
+			}
+			before := env.shardHeads()
+			c.removeNotes(gone...)
 
-		if time.Sleep(time.Minute); len(env.shardHeads()) >= len(before) {
-			t.Errorf("shards %v became %v", before, env.shardHeads())
-		}
-		env.wantLoadWithoutRows(c, gone...)
+			if time.Sleep(time.Minute); len(env.shardHeads()) >= len(before) {
+				t.Errorf("shards %v became %v", before, env.shardHeads())
+			}
+			env.wantLoadWithoutRows(c, gone...)
+		})
 	})
 }
 
@@ -147,8 +248,13 @@ func TestErasingAllDocumentsOfAShardRemovesIt_N5_I3(t *testing.T) {
 // text.
 func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testsize.Of(20, 2)) {
-		withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16, waker: true}, func(t *testing.T, env *testEnv) {
+	for seed := range uint64(testsize.Of(40, 3)) {
+		opts := envOptions{children: 4, slots: 8, largeIndex: 16, waker: true}
+		if seed%2 == 1 {
+			opts.format = kb.FormatEighth
+		}
+
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
 			c, r := env.createKB("notes"), rand.New(rand.NewPCG(seed, 0))
 			c.queueNotes(env, 0, 70)()
 			c.wantNotes(0, 70)
@@ -209,25 +315,27 @@ func TestErasingACancelledDocumentClearsTheStoredIndex_I3(t *testing.T) {
 
 func TestAFewLongDocumentsAreShardedAndSurviveAnErasure_N5_P17(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{largeIndex: 16}, func(t *testing.T, env *testEnv) {
-		c := env.createKB("notes")
-		c.version("short", "a note on walruses")
-		if env.restart(); len(env.shards()) > 0 {
-			t.Fatal("a small index has shards")
-		}
+	forEachShardForm(t, envOptions{largeIndex: 16}, func(t *testing.T, opts envOptions) {
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
+			c.version("short", "a note on walruses")
+			if env.restart(); len(env.shards()) > 0 {
+				t.Fatal("a small index has shards")
+			}
 
-		c.version("first", page("alpha", 40))
-		c.version("second", page("beta", 40))
-		time.Sleep(20 * time.Second)
-		c.do(c.remove("short"))
-		time.Sleep(time.Second)
-		env.crash()
+			c.version("first", page("alpha", 40))
+			c.version("second", page("beta", 40))
+			time.Sleep(20 * time.Second)
+			c.do(c.remove("short"))
+			time.Sleep(time.Second)
+			env.crash()
 
-		reads := env.faults.count("Chunks")
-		c.wantWord("alpha", "first@1")
-		if env.faults.count("Chunks") > reads || len(env.shardHeads()) < 2 || env.shardsWith("walrus") > 0 {
-			t.Errorf("%d reads of rows, with the shards %v", env.faults.count("Chunks")-reads, env.shardHeads())
-		}
+			reads := env.faults.count("Chunks")
+			c.wantWord("alpha", "first@1")
+			if env.faults.count("Chunks") > reads || len(env.shardHeads()) < 2 || env.shardsWith("walrus") > 0 {
+				t.Errorf("%d reads of rows, with the shards %v", env.faults.count("Chunks")-reads, env.shardHeads())
+			}
+		})
 	})
 }
 
@@ -251,23 +359,25 @@ func TestAShardIsRewrittenWhenItsLongDocumentBecomesShort_N5(t *testing.T) {
 func TestAnIdleIndexReplacesShardsThatWereRemoved_N2(t *testing.T) {
 	t.Parallel()
 	opts := envOptions{largeIndex: 16, indexBytes: 1 << 30, trimAfter: time.Minute}
-	withEnv(t, opts, func(t *testing.T, env *testEnv) {
-		var fence storeapi.Fence
-		env.faults.on("Append", func(o op, do func() error) error {
-			if o.fence.Identity == identity("notes") {
-				fence = o.fence
+	forEachShardForm(t, opts, func(t *testing.T, opts envOptions) {
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
+			var fence storeapi.Fence
+			env.faults.on("Append", func(o op, do func() error) error {
+				if o.fence.Identity == identity("notes") {
+					fence = o.fence
+				}
+				return do()
+			})
+
+			c := env.createKB("notes")
+			c.version("doc", page("walrus", 40))
+			time.Sleep(20 * time.Second)
+			c.do(env.store.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Remove: env.shardHeads()}))
+
+			if time.Sleep(10 * time.Minute); env.shardsWith("walrus") != 1 || len(env.shardHeads()) != 1 {
+				t.Error("the shard is still missing")
 			}
-			return do()
 		})
-
-		c := env.createKB("notes")
-		c.version("doc", page("walrus", 40))
-		time.Sleep(20 * time.Second)
-		c.do(env.store.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Remove: env.shardHeads()}))
-
-		if time.Sleep(10 * time.Minute); env.shardsWith("walrus") != 1 {
-			t.Error("the shard is still missing")
-		}
 	})
 }
 
@@ -295,7 +405,8 @@ func TestALargeSnapshotIsWrittenUntilTheUpgradeEndsAndThenReplaced_N5(t *testing
 
 func TestShardsOfFormatFourAreErasedAndRebuiltWithoutEmbedding_N5_I3(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
+	opts := envOptions{children: 4, slots: 8, largeIndex: 16, format: kb.FormatEighth}
+	withEnv(t, opts, func(t *testing.T, env *testEnv) {
 		var fence storeapi.Fence
 		c := env.createKB("notes")
 		c.queueNotes(env, 10, 58)()
@@ -314,6 +425,7 @@ func TestShardsOfFormatFourAreErasedAndRebuiltWithoutEmbedding_N5_I3(t *testing.
 			put := map[string][]byte{name: []byte(mark + env.shards()[name])}
 			c.do(env.store.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Put: put}))
 		}
+		env.opts.format = kb.FormatNewest
 		env.crash()
 
 		c.do(c.remove("note30"))
@@ -334,21 +446,23 @@ func TestShardsOfFormatFourAreErasedAndRebuiltWithoutEmbedding_N5_I3(t *testing.
 // A shard has the descriptions of its documents, and is not rewritten when one changes.
 func TestALoadUpdatesTheDescriptionsInAShard_INV8(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
-		c := env.createKB("notes")
-		start := c.queueNotes(env, 10, 58)
-		c.setTeam("note20", "crimson")
-		c.setTeam("note50", "crimson")
-		start()
-		time.Sleep(20 * time.Second)
+	forEachShardForm(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, opts envOptions) {
+		withEnv(t, opts, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
+			start := c.queueNotes(env, 10, 58)
+			c.setTeam("note20", "crimson")
+			c.setTeam("note50", "crimson")
+			start()
+			time.Sleep(20 * time.Second)
 
-		c.setTeam("note20", "blue")
-		if env.crash(); env.shardsWith("crimson") != 2 {
-			t.Fatal("the shards lack the metadata")
-		}
+			c.setTeam("note20", "blue")
+			if env.crash(); env.shardsWith("crimson") != 2 {
+				t.Fatal("the shards lack the metadata")
+			}
 
-		c.wantTeam("crimson", 1)
-		c.wantTeam("blue", 1)
+			c.wantTeam("crimson", 1)
+			c.wantTeam("blue", 1)
+		})
 	})
 }
 
