@@ -143,6 +143,10 @@ func (e *eraser) newRemoval() func(context.Context) error {
 		if err := drafts.EraseAll(ctx, e.cfg.Drafts, e.ID(), scope); err != nil {
 			return err
 		}
+		// The erasure of the journal would delete all blocks in one commit, for which other tenants would wait.
+		if err := e.cfg.Store.DeleteIndexBlocks(ctx, fence, ""); err != nil {
+			return err
+		}
 		if err := e.cfg.Store.PurgeDeleted(ctx, fence.Identity); err != nil {
 			return err
 		}
