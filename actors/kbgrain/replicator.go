@@ -201,10 +201,10 @@ func readRescoringVectors(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall)
 		return
 	}
 
-	go g.replyWith(c, func(context.Context) (*nodev1.KnowledgeBaseReply, error) {
-		found := kbindex.ReadRescoringVectors(view, m.GetReadRescoringVectors())
+	go g.replyWith(c, func(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
+		found, err := kbindex.ReadRescoringVectors(ctx, view, m.GetReadRescoringVectors())
 		return &nodev1.KnowledgeBaseReply{
 			Result: &nodev1.KnowledgeBaseReply_RescoringVectors{RescoringVectors: found},
-		}, nil
+		}, err
 	})
 }

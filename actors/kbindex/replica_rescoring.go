@@ -30,8 +30,14 @@ func (m *Manager) noteRescoringVectors() {
 	}
 }
 
-// ReadRescoringVectors answers a replica's request from the owner's index.
-func ReadRescoringVectors(view *search.View, wanted *nodev1.RescoringVectors) *nodev1.RescoringVectors {
+// ReadRescoringVectors answers a replica's request from the owner's index. After an error, the replica asks again.
+func ReadRescoringVectors(
+	ctx context.Context,
+	view *search.View,
+	wanted *nodev1.RescoringVectors,
+) (*nodev1.RescoringVectors, error) {
+	view = view.ReadWith(search.NewBulkReader(ctx))
+
 	found := new(nodev1.RescoringVectors)
 	for _, d := range wanted.GetDocuments() {
 		out := &nodev1.RescoringVectors_Document{Id: d.GetId(), Attempt: d.GetAttempt()}
@@ -42,7 +48,11 @@ func ReadRescoringVectors(view *search.View, wanted *nodev1.RescoringVectors) *n
 			found.Documents = append(found.Documents, out)
 		}
 	}
-	return found
+
+	if view.Err() != nil {
+		return nil, grain.ReadError()
+	}
+	return found, nil
 }
 
 // CopyRescoringVectors fetches the rescoring vectors that the owner has and the replica lacks. It may overlap with
