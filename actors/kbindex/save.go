@@ -143,8 +143,14 @@ func (m *Manager) mergeAndWrite(s *saveJob) {
 }
 
 func (m *Manager) write(s *saveJob) {
-	fence := m.core.Fence()
+	// The index of a previous generation may have been unloaded since the save began. The next save writes shards.
 	view := s.ix.engine.View()
+	if view.ReadsInPlace() {
+		m.host.Post(func() { m.finishSave(s, errors.New("the index is no longer in memory")) })
+		return
+	}
+
+	fence := m.core.Fence()
 	header := headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
 	header.HasRescoringRows = s.ix.hasRescoringRows
 	s.changes = s.ix.changes
@@ -152,6 +158,9 @@ func (m *Manager) write(s *saveJob) {
 		_ = fair.Checkpoint(s.ctx) // the store returns its error
 		began := time.Now()
 		err := m.cfg.writeSnapshot(s.ctx, fence, header, view)
+		if err == nil {
+			err = m.removeShards(s.ctx, fence)
+		}
 		if errors.Is(err, storeapi.ErrFenced) {
 			m.core.Tell(&grain.FenceLost{Fence: fence})
 		}
@@ -162,6 +171,24 @@ func (m *Manager) write(s *saveJob) {
 			m.finishSave(s, err)
 		})
 	}()
+}
+
+// removeShards deletes the shards that a snapshot has replaced, which are those of a previous generation. It runs off
+// the mailbox.
+func (m *Manager) removeShards(ctx context.Context, fence storeapi.Fence) error {
+	if err := m.shardsTurn.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer m.shardsTurn.Release(1)
+
+	store := shardStore{m.cfg.Store, fence}
+	shards, err := store.listForChange(ctx)
+	for _, s := range shards {
+		if err == nil {
+			err = store.remove(ctx, s.names())
+		}
+	}
+	return err
 }
 
 func (m *Manager) finishSave(s *saveJob, err error) {

@@ -267,7 +267,7 @@ func (m *Manager) usesShards(ix *index) bool {
 	switch {
 	case !m.cfg.Allows(kb.FeaturePostingShards), view.HasLegacyTerms():
 		return false // only a snapshot can be read by earlier releases, and can hold their terms
-	case ix.shards.inUse:
+	case ix.shards.inUse, view.ReadsInPlace():
 		return true
 	case max(view.Chunks(), len(ix.loaded)) < m.cfg.largeIndex():
 		return false
