@@ -98,7 +98,7 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	if err := q.takeVectorOperation(ctx); err != nil {
 		return nil, err
 	}
-	if err := q.completeQuery(ctx); err != nil {
+	if err := cmp.Or(q.completeQuery(ctx), q.source.blocks.Err()); err != nil {
 		return nil, err
 	}
 
