@@ -56,6 +56,8 @@ type replica struct {
 	failures int
 	retryAt  time.Time
 
+	damagedShards []string // that earlier mirrors have lost; the owner may never read them, and so not repair them
+
 	reads    readIndexer
 	searches atomic.Int64 // answered
 }

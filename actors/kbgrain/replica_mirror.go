@@ -39,6 +39,7 @@ type mirror struct {
 	isCurrent  bool
 	isUpdating bool
 	failedAt   time.Time // the first failure since the last success
+	lostAt     int64     // the announced revision when the index was first seen to lack a shard; 0: it lacks none
 
 	rescoring rescoringCopy
 }
@@ -59,7 +60,8 @@ func startMirror(r *replica, revision int64) *mirror {
 	m.follower = m.rules.Follow()
 
 	isWanted, isPreload, previous := r.isWanted(), r.isPreloading(), r.cfg.takeHandover(r.id)
-	r.cfg.replicaWork.Go(func() { m.load(isWanted, isPreload, previous) })
+	damaged := r.damagedShards
+	r.cfg.replicaWork.Go(func() { m.load(isWanted, isPreload, previous, damaged) })
 	return m
 }
 
@@ -82,7 +84,7 @@ func (m *mirror) post(f func()) {
 }
 
 // load reads the state and the index. It keeps the index until that is adopted or evicted, or the mirror is closed.
-func (m *mirror) load(isWanted, isPreload bool, previous *kbindex.Handover) {
+func (m *mirror) load(isWanted, isPreload bool, previous *kbindex.Handover, damaged []string) {
 	r := m.replica
 
 	var index *kbindex.Replica
@@ -92,7 +94,7 @@ func (m *mirror) load(isWanted, isPreload bool, previous *kbindex.Handover) {
 			return nil
 		}
 		m.rules.kb = state.KB
-		index = r.cfg.Indexes.NewReplica(r.id, state.KB, !isPreload, previous)
+		index = r.cfg.Indexes.NewReplica(r.id, state.KB, !isPreload, previous, damaged)
 		return followedState{state, index.Preload}
 	})
 	if index == nil {
@@ -216,7 +218,8 @@ func (m *mirror) describe(report *nodev1.ReplicaReport) {
 	}
 
 	size, err := m.index.Health()
-	if err != nil {
+	if lost := m.index.LostShards(); !m.mayRecover(lost) && err != nil {
+		m.replica.damagedShards = append(m.replica.damagedShards, lost...)
 		m.replica.fail(err)
 		return
 	}
@@ -225,4 +228,16 @@ func (m *mirror) describe(report *nodev1.ReplicaReport) {
 	if !m.index.HasModel() {
 		report.State = granaryv1.ReplicaState_REPLICA_STATE_FAILED
 	}
+}
+
+// mayRecover reports whether the index has lost shards that it may no longer need once it has caught up. The owner
+// erases a document from its shard without waiting for replicas to hear of the deletion.
+func (m *mirror) mayRecover(lostShards []string) bool {
+	if len(lostShards) == 0 {
+		m.lostAt = 0
+		return false
+	}
+
+	m.lostAt = cmp.Or(m.lostAt, m.announced.GetRevision())
+	return m.applied < m.lostAt
 }

@@ -35,7 +35,7 @@ type Preload struct {
 func (f *Factory) IsLarge(k *kb.KB) bool { return k.Documents.Chunks() >= int64(f.cfg.largeIndex()) }
 
 // preload starts loading the index of a state that has no uncommitted events.
-func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover) *Preload {
+func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover, damaged []string) *Preload {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Preload{cancel: cancel, loaded: make(chan struct{}), released: make(chan struct{})}
 	p.followed = newIndex(f.cfg.Models.Of(k), k.Generations.Serving().Vectors)
@@ -43,7 +43,7 @@ func (f *Factory) preload(id storeapi.Identity, k *kb.KB, givesWay bool, from *H
 
 	p.loader = f.cfg.unownedLoader(id, k)
 	p.loader.wanted, p.loader.chunks = selection{view: k.Documents.View()}, k.Documents.Chunks()
-	p.loader.useSnapshot = true
+	p.loader.useSnapshot, p.loader.damagedShards = true, damaged
 	if from != nil {
 		p.loader.preload = &from.index
 	}

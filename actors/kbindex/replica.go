@@ -35,10 +35,11 @@ type Replica struct {
 }
 
 // NewReplica starts loading the index of a state that has no uncommitted events. Call [Preload.Close] afterwards. See
-// [Preload.SetGivesWay] for givesWay. If from is not nil, the load takes it over.
-func (f *Factory) NewReplica(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover) *Replica {
+// [Preload.SetGivesWay] for givesWay. If from is not nil, the load takes it over. It reads the documents of damaged
+// shards from their rows; see [Replica.LostShards].
+func (f *Factory) NewReplica(id storeapi.Identity, k *kb.KB, givesWay bool, from *Handover, damaged []string) *Replica {
 	return &Replica{
-		Preload:  f.preload(id, k, givesWay, from),
+		Preload:  f.preload(id, k, givesWay, from, damaged),
 		origin:   *f.cfg.unownedLoader(id, k),
 		segments: make(map[segmentKey]*search.Segment),
 	}
@@ -79,6 +80,13 @@ func (r *Replica) Health() (bytes int64, err error) {
 		}
 	})
 	return bytes, err
+}
+
+// LostShards returns the names of the shards that make [Replica.Health] fail. Each is damaged, or has been replaced by
+// one that lacks a document of the replica.
+func (r *Replica) LostShards() (names []string) {
+	r.withIndex(func(ix *index) { names = ix.engine.View().LostShards() })
+	return names
 }
 
 // HasModel reports whether this node can embed queries. Without its copy of a local model, it would fall back to keyword
