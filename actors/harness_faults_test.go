@@ -18,7 +18,7 @@ type op struct {
 	name  string
 	grain storeapi.Identity
 	batch storeapi.Batch // set for Append
-	fence storeapi.Fence // set for Append
+	fence storeapi.Fence // set for Append and ChangeIndexShards
 	text  string         // set for Parse, and to the document for PutPoints
 	texts int            // number of inputs to Passages
 	bytes int            // that SaveIndex or ChangeIndexShards stores
@@ -400,7 +400,7 @@ func (s *faultyStore) OpenIndex(ctx context.Context, id storeapi.Identity) (data
 }
 
 func (s *faultyStore) ChangeIndexShards(ctx context.Context, fence storeapi.Fence, c storeapi.ShardChange) error {
-	o := op{ctx: ctx, name: "ChangeIndexShards", grain: fence.Identity, change: c}
+	o := op{ctx: ctx, name: "ChangeIndexShards", grain: fence.Identity, fence: fence, change: c}
 	for _, values := range []map[string][]byte{c.Put, c.PutBlocks} {
 		for _, value := range values {
 			o.bytes += len(value)

@@ -208,7 +208,8 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 				env.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
 				c.version("note10", "the note of day10y")
 				names := env.namesInShardWith("day30x")
-				c.do(env.store.ChangeIndexShards(t.Context(), fence, removal(names[slices.IndexFunc(names, lacking.is)])))
+				change := removal(names[slices.IndexFunc(names, lacking.is)])
+				c.do(env.store.ChangeIndexShards(t.Context(), fence, change))
 
 				c.do(c.remove("note30"))
 				time.Sleep(time.Second)
