@@ -115,7 +115,7 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 		return dirty, err
 	}
 
-	// Another node may have learned first that the upgrade is finished. An index cannot follow its documents into pages.
+	// Another node may have learned first that the upgrade is finished. An index cannot follow a shard into pages.
 	w.inBlocks = w.inBlocks || slices.ContainsFunc(w.stored, storedShard.isInBlocks)
 
 	// The shards that it reads in place must be those that it is about to replace.
