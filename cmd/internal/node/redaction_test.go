@@ -111,6 +111,9 @@ func checkRedaction(t *testing.T, layout func(*node.Doubles), store func(*node.C
 	env.must(s.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "people", Query: "note"}))
 	env.must(s.Audit.GetCheckpoint(ctx, &granaryv1.GetCheckpointRequest{Refresh: true}))
 	s.Restart() // stores the snapshot and the index
+	if stored := rowsWith(env, s, "dev", "zqgone"); !strings.Contains(stored, "indexes") {
+		t.Errorf("the marker is not in the index, only in: %s", stored)
+	}
 
 	for _, name := range documents {
 		env.must(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: name}))
@@ -122,7 +125,7 @@ func checkRedaction(t *testing.T, layout func(*node.Doubles), store func(*node.C
 		t.Errorf("after the receipts, the marker is in: %s", left)
 	}
 	kept := rowsWith(env, s, "dev", "zqkept")
-	for kind := range strings.FieldsSeq("blobs chunks events files idempotency snapshots") {
+	for kind := range strings.FieldsSeq("blobs chunks events files idempotency indexes snapshots") {
 		if !strings.Contains(kept, kind) {
 			t.Errorf("the other marker is not in %s, only in: %s", kind, kept)
 		}

@@ -1,9 +1,11 @@
 package combinations
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -63,8 +65,8 @@ func (env *testEnv) scanState(b kbRef) {
 	env.scan("the index", index, err)
 }
 
-// scanLargeForms scans what only a large knowledge base stores. It counts the pages of the snapshot, and the shards of
-// the index that have a marker.
+// scanLargeForms scans what only a large knowledge base stores. It counts the pages of the snapshot, and the values and
+// blocks of shards that have a marker.
 func (env *testEnv) scanLargeForms(b kbRef) (pages, shards int) {
 	store, id := env.server.Store(), storeapi.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
 	parts, err := store.SnapshotParts(env.Context(), id)
@@ -74,16 +76,31 @@ func (env *testEnv) scanLargeForms(b kbRef) (pages, shards int) {
 		env.scan("a page of the snapshot", page.State, err)
 	}
 
-	names, err := store.IndexShards(env.Context(), id)
+	// Only re-encryption lists blocks.
+	rows, err := store.SealedIndexes(env.Context(), b.tenant, nil, maxPageSize)
 	env.check(nil, err)
-	for _, name := range names {
-		data, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
+	for _, row := range rows {
+		if row.At[0] != id.Shard("").Kind {
+			continue
+		}
+
+		data, err := env.readShardRow(id, row.At[1])
 		env.scan("a shard of the index", data, err)
 		if markerPattern.Match(data) {
 			shards++
 		}
 	}
 	return len(parts), shards
+}
+
+// readShardRow decrypts a value or a block of a shard.
+func (env *testEnv) readShardRow(id storeapi.Identity, row string) ([]byte, error) {
+	store := env.server.Store()
+	if name, isBlock := strings.CutPrefix(row, "~"); isBlock {
+		blocks, err := store.ReadIndexBlocks(env.Context(), id, []string{name})
+		return bytes.Join(blocks, nil), err
+	}
+	return storagetest.ReadIndex(env.Context(), store, id.Shard(row))
 }
 
 func (env *testEnv) scanChunks(b kbRef) {
