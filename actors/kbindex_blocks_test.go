@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -217,6 +218,7 @@ func TestAnIndexGivesTheSameAnswersInPlaceAndInMemory_N9_INV17(t *testing.T) {
 		}
 
 		compare := func(index string) {
+			env.restart()
 			c.keepBusy()
 			env.kb("other").keepBusy()
 			if n := c.unloadedChunks(); n > 0 {
@@ -275,6 +277,7 @@ func TestAnIndexOfSeveralTimesTheMemoryIsImportedAndSearchedWithinIt_N9(t *testi
 		c := env.createKB("notes")
 		wantWithinLimit := func(when string) {
 			t.Helper()
+			synctest.Wait() // the limit is enforced in the background
 			if s := env.memory.Stats(); s.Held > limit || s.OnDisk > 0 {
 				t.Fatalf("%s: %+v", when, s)
 			}

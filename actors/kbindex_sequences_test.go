@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -40,7 +41,10 @@ func TestTheStoredIndexStaysUsableInAnyOrderOfChangesAndFailures_N9_I3_INV8(t *t
 	for form, tune := range map[string]func(*actors.Config){
 		"snapshot":         func(c *actors.Config) { c.LargeIndex = 64 },
 		"compact snapshot": func(c *actors.Config) { c.LargeIndex, c.CompactFrom = 64, 1 },
-		"shards":           func(c *actors.Config) { c.LargeIndex = 12 },
+		"blocks":           func(c *actors.Config) { c.LargeIndex = 12 },
+		"pages": func(c *actors.Config) {
+			c.LargeIndex, c.Format = 12, func() int { return kb.FormatEighth }
+		},
 	} {
 		for seed := range uint64(testsize.Of(40, 2)) {
 			t.Run(fmt.Sprint(form, "/", seed), func(t *testing.T) {
@@ -50,7 +54,7 @@ func TestTheStoredIndexStaysUsableInAnyOrderOfChangesAndFailures_N9_I3_INV8(t *t
 						for range 25 {
 							s.step()
 						}
-						s.checkAtRest()
+						s.checkAtRest(form != "pages")
 					}
 				})
 			})
@@ -221,15 +225,16 @@ func (s *indexSequence) count(names ...string) (n int) {
 	return n
 }
 
-// checkAtRest lets the background work end without a search, and then loads the index after a crash.
-func (s *indexSequence) checkAtRest() {
+// checkAtRest lets the background work end without a search, and then loads the index after a crash. Only with
+// the wake-up rows of format 9 is the stored index complete by then.
+func (s *indexSequence) checkAtRest(hasWakeups bool) {
 	time.Sleep(6 * time.Minute) // a wake-up row comes due in five
 	s.wantErased(slices.Concat(slices.Collect(maps.Values(s.deleted))...))
 
 	s.crash()
 	reads := s.count("Chunks", "VectorsByHash")
 	s.c.found("note")
-	if n := s.count("Chunks", "VectorsByHash") - reads; n > 0 {
+	if n := s.count("Chunks", "VectorsByHash") - reads; hasWakeups && n > 0 {
 		s.t.Fatalf("the load read rows %d times", n)
 	}
 	for i := range sequenceDocuments {
