@@ -13,17 +13,31 @@ import (
 )
 
 const (
-	smallHeap        = 128 << 20              // bytes
-	collectorPause   = 300 * time.Millisecond // a load allocates at most about 300 MB in this time
-	minPauseInterval = 10 * time.Second       // at least, between two pauses
+	smallHeap = 128 << 20 // bytes
+
+	// A pause ends after this time, or once this much has been allocated. That is enough to activate a knowledge base
+	// of a million chunks and search it, also on a slow processor.
+	maxPause      = 2 * time.Second
+	maxPauseBytes = 256 << 20
+
+	pausePoll        = 50 * time.Millisecond // a load allocates at most about 50 MB in this time
+	minPauseInterval = 10 * time.Second      // at least, between two pauses
 )
 
 // collector controls the process's garbage collector.
-var collector = pausableGC{setPercent: debug.SetGCPercent}
+var collector = pausableGC{setPercent: debug.SetGCPercent, allocated: allocatedBytes}
 
 type pausableGC struct {
 	setPercent func(int) int
+	allocated  func() uint64
 	ended      atomic.Int64 // the last pause, in Unix nanoseconds; the far future while it lasts
+}
+
+// allocatedBytes returns all that the process has ever allocated on the heap.
+func allocatedBytes() uint64 {
+	total := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(total)
+	return total[0].Value.Uint64()
 }
 
 // PauseGCForLoad suspends garbage collection while a large knowledge base is loaded for a waiting request. The
@@ -43,11 +57,19 @@ func (c *pausableGC) pause() {
 	if time.Now().UnixNano()-ended < int64(minPauseInterval) || !c.ended.CompareAndSwap(ended, math.MaxInt64) {
 		return
 	}
-	percent := c.setPercent(-1)
-	time.AfterFunc(collectorPause, func() {
+	percent, deadline, limit := c.setPercent(-1), time.Now().Add(maxPause), c.allocated()+maxPauseBytes
+
+	var endIfDue func()
+	endIfDue = func() {
+		if time.Now().Before(deadline) && c.allocated() < limit {
+			time.AfterFunc(pausePoll, endIfDue)
+			return
+		}
+
 		c.setPercent(percent)
 		c.ended.Store(time.Now().UnixNano())
-	})
+	}
+	time.AfterFunc(pausePoll, endIfDue)
 }
 
 // minHeapGrowth is how many bytes a large heap may grow by between two collections, at least.
