@@ -19,6 +19,10 @@ const (
 	radiusWeight   = 0.25  // weight of a cluster's radius in its rank
 )
 
+// storedConvergedShare replaces convergedShare for sets in pieces. They are small, so their clusters are coarse, and
+// neighbours are spread over more rounds.
+const storedConvergedShare = 0.04
+
 // maxRowsReadWhole is the size up to which a search reads all clusters. That costs little more than
 // the rounds do, and misses no neighbour in a distant cluster.
 const maxRowsReadWhole = 40_000
@@ -58,7 +62,13 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 	}
 	clusters, order := q.rank(parts)
 	goal, readAll := firstGoal(parts)
+
 	hasStored, wanted := slices.ContainsFunc(parts, func(p Part) bool { return p.Clusters != nil }), 0
+	converged := convergedShare * float64(n)
+	if hasStored {
+		converged = storedConvergedShare * float64(n)
+	}
+
 	for ; len(order) > 0; goal = growth * float64(s.allowed) {
 		if err := ctx.Err(); err != nil {
 			return Shortlist{}, err
@@ -75,7 +85,7 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 			s.visitAll(clusters, order)
 			order = nil
 		}
-		if len(s.best) == n && float64(s.keptSince(before)) <= convergedShare*float64(n) {
+		if len(s.best) == n && float64(s.keptSince(before)) <= converged {
 			break
 		}
 	}
