@@ -76,7 +76,7 @@ func withReports(t *testing.T, opts envOptions, test func(t *testing.T, env *tes
 func (c *client) unloadedChunks() int64 {
 	c.t.Helper()
 	call := &nodev1.KnowledgeBaseCall_GetAnalytics{GetAnalytics: &granaryv1.GetAnalyticsRequest{}}
-	return c.must(&nodev1.KnowledgeBaseCall{Operation: call}).GetAnalytics().GetIndex().GetUnloadedChunks()
+	return c.must(&nodev1.KnowledgeBaseCall{Operation: call}).GetAnalytics().GetIndex().GetInPlaceChunks()
 }
 
 // keepBusy searches until the index deserves to be loaded, and waits for that.

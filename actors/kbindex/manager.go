@@ -144,7 +144,7 @@ func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 		h.MemoryBytes = stats.Bytes
 		h.Segments = int32(stats.Segments)
 		h.DeadChunks = int64(stats.DeadChunks)
-		h.UnloadedChunks = int64(stats.InPlace)
+		h.InPlaceChunks = int64(stats.InPlace)
 	}
 }
 

@@ -105,7 +105,7 @@ func pickMerge(segs []segView, budget int64) []segView {
 		}
 	}
 	for i := range segs {
-		if mostlyDead(&segs[i]) {
+		if mostlyDead(&segs[i]) || segs[i].hasMoved {
 			return segs[i : i+1 : i+1]
 		}
 	}
@@ -218,6 +218,9 @@ func (x *Index) replace(picked []segView, merged *Segment, moved [][]int) {
 			switch {
 			case to < 0:
 			case s == nil || s.deadDocs.has(uint32(doc)):
+				if now.readsInPlace && (s == nil || s.hasMoved) {
+					e.segs[0].hasMoved = true
+				}
 				e.removeAt(0, uint32(to))
 			case s.seg.descs[doc].Load() != merged.descs[to].Load():
 				merged.setDescription(uint32(to), s.seg.descs[doc].Load())

@@ -142,6 +142,7 @@ func (x *Index) moveDocumentsTo(shard *Shard) {
 		if now := e.segs[at].seg.descs[old].Load(); *now != *to.descs[doc].Load() {
 			to.setDescription(doc, now)
 		}
+		e.segs[at].hasMoved = true
 		e.removeAt(at, old)
 		last = at // consecutive documents are mostly in one segment
 	}

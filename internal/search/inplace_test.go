@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -320,34 +321,38 @@ func TestABusyIndexIsLoadedIfItFits_N8(t *testing.T) {
 
 func TestALoadedIndexIsUnloadedIfMemoryIsShort_N8(t *testing.T) {
 	c := newMixedCorpus(0)
-	st := storeShards(t, c.docs, 100)
 	loaded := residentIndex(t, c.docs, 100).View()
 
-	memory := search.NewMemory(loaded.Stats().Bytes*3/4, t.TempDir(), slog.New(slog.DiscardHandler))
-	search.FreeAnySize(memory)
-	st.cache = memory.Blocks()
-	x := search.New(search.Options{Shards: st, Memory: memory})
-	defer x.Close()
-	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, c.docs...)}})
-	st.check(x.NoteSavedShards(t.Context()))
+	// What is left of documents that have moved would count twice in the frequencies of their words.
+	for _, saved := range []int{len(c.docs), len(c.docs) / 4} {
+		st := storeShards(t, c.docs[:saved], 100)
+		memory := search.NewMemory(loaded.Stats().Bytes*3/4, t.TempDir(), slog.New(slog.DiscardHandler))
+		search.FreeAnySize(memory)
+		st.cache = memory.Blocks()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		memory.Run(ctx, func(context.Context) {})
-	}()
-	for ctx.Err() == nil && x.View().Stats().InPlace < loaded.Chunks() {
-		time.Sleep(time.Millisecond)
-	}
-	cancel()
-	<-stopped
+		x := search.New(search.Options{Shards: st, Memory: memory})
+		apply(t, x, search.Batch{Add: []*search.Segment{segment(t, c.docs...)}})
+		st.check(x.NoteSavedShards(t.Context()))
 
-	vector := c.Vector()
-	v, r := forRequest(t, x.View())
-	got, want := c.outcome(t.Context(), v, c.queries[0], vector), c.outcome(t.Context(), loaded, c.queries[0], vector)
-	if got != want || r.Err() != nil || v.Stats().InPlace < loaded.Chunks() {
-		t.Errorf("%+v gives\n%s%v\nwant\n%s", v.Stats(), got, r.Err(), want)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		var running sync.WaitGroup
+		running.Go(func() { memory.Run(ctx, func(context.Context) {}) })
+
+		isUnloaded := func(s search.Stats) bool { return s.InPlace == 2*saved && s.DeadChunks == 0 }
+		for ctx.Err() == nil && !isUnloaded(x.View().Stats()) {
+			time.Sleep(time.Millisecond)
+		}
+
+		vector := c.Vector()
+		v, r := forRequest(t, x.View())
+		got, want := c.outcome(t.Context(), v, c.queries[0], vector), c.outcome(t.Context(), loaded, c.queries[0], vector)
+		if got != want || r.Err() != nil || !isUnloaded(v.Stats()) {
+			t.Errorf("%+v gives\n%s%v\nwant\n%s", v.Stats(), got, r.Err(), want)
+		}
+
+		x.Close()
+		cancel()
+		running.Wait()
 	}
 }
 

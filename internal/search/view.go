@@ -50,6 +50,9 @@ type segView struct {
 	deadCount  int    // number of dead documents
 	base       uint32 // chunk c of this segment is base+c in the view
 	mask       *mask  // nil: deleted chunks count in the statistics
+
+	// hasMoved means that some dead documents are live in a stored shard. They count twice until a merge drops them.
+	hasMoved bool
 }
 
 // viewShared is the state that all views of one index share.

@@ -32,7 +32,7 @@ func (s *server) loadIndex(ctx context.Context, texts []string) (int64, error) {
 	}
 
 	health, err := s.indexHealth(ctx)
-	if err == nil && (!health.GetLoaded() || health.GetUnloadedChunks() > 0) {
+	if err == nil && (!health.GetLoaded() || health.GetInPlaceChunks() > 0) {
 		err = errors.New("the index is busy, but the server has not loaded it")
 	}
 	return health.GetMemoryBytes(), err

@@ -15490,7 +15490,7 @@ components:
         loaded:
           description: |-
             Whether the index is open on its node. If not, the next search opens it, and memoryBytes,
-            segments, deadChunks and unloadedChunks are 0.
+            segments, deadChunks and inPlaceChunks are 0.
           type: boolean
         memoryBytes:
           type: string
@@ -15510,10 +15510,10 @@ components:
             with the built-in model.
           type: string
           format: int64
-        unloadedChunks:
+        inPlaceChunks:
           description: |-
-            Number of chunks whose terms and vectors searches read from the store. It falls to 0 once a
-            large index is busy, if the node has the memory for it.
+            Number of chunks of an open index whose terms and vectors searches read from the store. It
+            falls to 0 once a large index is busy, if the node has the memory for it.
           type: string
           format: int64
     InvalidateCacheRequest:

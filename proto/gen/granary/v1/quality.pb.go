@@ -293,7 +293,7 @@ type IndexHealth struct {
 	// The embedding model that serves searches.
 	Model string `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
 	// Whether the index is open on its node. If not, the next search opens it, and memory_bytes,
-	// segments, dead_chunks and unloaded_chunks are 0.
+	// segments, dead_chunks and in_place_chunks are 0.
 	Loaded      bool  `protobuf:"varint,5,opt,name=loaded,proto3" json:"loaded,omitempty"`
 	MemoryBytes int64 `protobuf:"varint,6,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Segments    int32 `protobuf:"varint,7,opt,name=segments,proto3" json:"segments,omitempty"`
@@ -303,11 +303,11 @@ type IndexHealth struct {
 	// Number of embedded_chunks that wait for a local model. Until then, semantic search finds them
 	// with the built-in model.
 	InterimChunks int64 `protobuf:"varint,9,opt,name=interim_chunks,json=interimChunks,proto3" json:"interim_chunks,omitempty"`
-	// Number of chunks whose terms and vectors searches read from the store. It falls to 0 once a
-	// large index is busy, if the node has the memory for it.
-	UnloadedChunks int64 `protobuf:"varint,10,opt,name=unloaded_chunks,json=unloadedChunks,proto3" json:"unloaded_chunks,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Number of chunks of an open index whose terms and vectors searches read from the store. It
+	// falls to 0 once a large index is busy, if the node has the memory for it.
+	InPlaceChunks int64 `protobuf:"varint,10,opt,name=in_place_chunks,json=inPlaceChunks,proto3" json:"in_place_chunks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IndexHealth) Reset() {
@@ -403,9 +403,9 @@ func (x *IndexHealth) GetInterimChunks() int64 {
 	return 0
 }
 
-func (x *IndexHealth) GetUnloadedChunks() int64 {
+func (x *IndexHealth) GetInPlaceChunks() int64 {
 	if x != nil {
-		return x.UnloadedChunks
+		return x.InPlaceChunks
 	}
 	return 0
 }
@@ -3214,7 +3214,7 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.granary.v1.DocumentStateR\x05state\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
 	"\x06chunks\x18\x03 \x01(\x03R\x06chunks\x12!\n" +
-	"\fsource_bytes\x18\x04 \x01(\x03R\vsourceBytes\"\xfb\x02\n" +
+	"\fsource_bytes\x18\x04 \x01(\x03R\vsourceBytes\"\xfa\x02\n" +
 	"\vIndexHealth\x12'\n" +
 	"\x0fembedded_chunks\x18\x01 \x01(\x03R\x0eembeddedChunks\x12.\n" +
 	"\x13keyword_only_chunks\x18\x02 \x01(\x03R\x11keywordOnlyChunks\x125\n" +
@@ -3225,9 +3225,9 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\bsegments\x18\a \x01(\x05R\bsegments\x12\x1f\n" +
 	"\vdead_chunks\x18\b \x01(\x03R\n" +
 	"deadChunks\x12%\n" +
-	"\x0einterim_chunks\x18\t \x01(\x03R\rinterimChunks\x12'\n" +
-	"\x0funloaded_chunks\x18\n" +
-	" \x01(\x03R\x0eunloadedChunks\"\xc2\x01\n" +
+	"\x0einterim_chunks\x18\t \x01(\x03R\rinterimChunks\x12&\n" +
+	"\x0fin_place_chunks\x18\n" +
+	" \x01(\x03R\rinPlaceChunks\"\xc2\x01\n" +
 	"\vSearchCount\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x1a\n" +

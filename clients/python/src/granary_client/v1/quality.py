@@ -69,7 +69,7 @@ class IndexHealth(Message):
     # The embedding model that serves searches.
     model: str = ""
     # Whether the index is open on its node. If not, the next search opens it, and memory_bytes,
-    # segments, dead_chunks and unloaded_chunks are 0.
+    # segments, dead_chunks and in_place_chunks are 0.
     loaded: bool = False
     memory_bytes: int = 0
     segments: int = 0
@@ -79,9 +79,9 @@ class IndexHealth(Message):
     # Number of embedded_chunks that wait for a local model. Until then, semantic search finds them
     # with the built-in model.
     interim_chunks: int = 0
-    # Number of chunks whose terms and vectors searches read from the store. It falls to 0 once a
-    # large index is busy, if the node has the memory for it.
-    unloaded_chunks: int = 0
+    # Number of chunks of an open index whose terms and vectors searches read from the store. It
+    # falls to 0 once a large index is busy, if the node has the memory for it.
+    in_place_chunks: int = 0
 
 
 class SearchCount(Message):
