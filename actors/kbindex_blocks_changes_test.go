@@ -94,8 +94,8 @@ func TestNoSearchFailsWhileItsShardsAreReplaced_N9_A11(t *testing.T) {
 		if after.Answered < before.Answered+50 || after.FellBack > before.FellBack+5 {
 			t.Errorf("the replica did not answer: %+v, then %+v", before, after)
 		}
-		if reads := a.faults.count("Chunks") - rows; c.unloadedChunks() == 0 || reads > 0 {
-			t.Errorf("%d chunks are in place, after %d reads of rows", c.unloadedChunks(), reads)
+		if reads := a.faults.count("Chunks") - rows; c.inPlaceChunks() == 0 || reads > 0 {
+			t.Errorf("%d chunks are in place, after %d reads of rows", c.inPlaceChunks(), reads)
 		}
 	})
 }
@@ -334,8 +334,8 @@ func TestPagedShardsAreConvertedOnceTheUpgradeIsFinished_N9(t *testing.T) {
 		}
 
 		got := c.answer("with blocks", asking(searchCall("walrus lantern", 0)))
-		if !proto.Equal(got, want) || c.unloadedChunks() != reports*chunksPerReport {
-			t.Errorf("with %d chunks in place, the answer is\n%v\ninstead of\n%v", c.unloadedChunks(), got, want)
+		if !proto.Equal(got, want) || c.inPlaceChunks() != reports*chunksPerReport {
+			t.Errorf("with %d chunks in place, the answer is\n%v\ninstead of\n%v", c.inPlaceChunks(), got, want)
 		}
 	})
 }

@@ -72,8 +72,8 @@ func withReports(t *testing.T, opts envOptions, test func(t *testing.T, env *tes
 	})
 }
 
-// unloadedChunks returns how many chunks of the open index are read in place.
-func (c *client) unloadedChunks() int64 {
+// inPlaceChunks returns how many chunks of the open index are read in place.
+func (c *client) inPlaceChunks() int64 {
 	c.t.Helper()
 	call := &nodev1.KnowledgeBaseCall_GetAnalytics{GetAnalytics: &granaryv1.GetAnalyticsRequest{}}
 	return c.must(&nodev1.KnowledgeBaseCall{Operation: call}).GetAnalytics().GetIndex().GetInPlaceChunks()
@@ -152,7 +152,7 @@ func reportQuestions() map[string]question {
 		"hybrid":   asking(searchCall("walrus lantern", 0)),
 		"keyword":  inMode(granaryv1.SearchMode_SEARCH_MODE_KEYWORD, "orchard day14x"),
 		"semantic": inMode(granaryv1.SearchMode_SEARCH_MODE_VECTOR, "meadow"),
-		"typo":     asking(searchCall("keybaord harvst", 0)),
+		"typo":     asking(searchCall("kyeboard harvst", 0)),
 		"compound": inMode(granaryv1.SearchMode_SEARCH_MODE_KEYWORD, "key board"),
 		"phrase":   asking(searchCall(`"report day13x"`, 0)),
 		"prefix":   asking(searchOf(&granaryv1.SearchRequest{Query: "walrus lant", AsYouType: true})),
@@ -209,8 +209,8 @@ func TestAnIndexGivesTheSameAnswersInPlaceAndInMemory_N9_INV17(t *testing.T) {
 		cold := make(map[string]proto.Message)
 		for name, ask := range questions {
 			env.restart()
-			if cold[name] = c.answer(name, ask); c.unloadedChunks() < reports*chunksPerReport {
-				t.Fatalf("%s: only %d chunks were read in place", name, c.unloadedChunks())
+			if cold[name] = c.answer(name, ask); c.inPlaceChunks() < reports*chunksPerReport {
+				t.Fatalf("%s: only %d chunks were read in place", name, c.inPlaceChunks())
 			}
 		}
 		if strings.Contains(fmt.Sprint(cold["restricted reader"]), "documents/report12") {
@@ -221,7 +221,7 @@ func TestAnIndexGivesTheSameAnswersInPlaceAndInMemory_N9_INV17(t *testing.T) {
 			env.restart()
 			c.keepBusy()
 			env.kb("other").keepBusy()
-			if n := c.unloadedChunks(); n > 0 {
+			if n := c.inPlaceChunks(); n > 0 {
 				t.Fatalf("%s: %d chunks are not in memory", index, n)
 			}
 
@@ -310,7 +310,7 @@ func TestOnlyABusyIndexIsLoadedAndServesWithoutItsBlocks_N9(t *testing.T) {
 	t.Parallel()
 	withReports(t, reportOptions, func(t *testing.T, env *testEnv, c *client) {
 		c.wantWord("day11x", "report11@1")
-		if time.Sleep(time.Minute); c.unloadedChunks() != reports*chunksPerReport {
+		if time.Sleep(time.Minute); c.inPlaceChunks() != reports*chunksPerReport {
 			t.Fatal("one search has loaded the index")
 		}
 
@@ -323,8 +323,8 @@ func TestOnlyABusyIndexIsLoadedAndServesWithoutItsBlocks_N9(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		env.faults.on("ReadIndexBlocks", nil)
-		if c.keepBusy(); c.unloadedChunks() > 0 || env.faults.count("Chunks") > 0 {
-			t.Fatalf("%d chunks are not loaded, after %d reads of rows", c.unloadedChunks(), env.faults.count("Chunks"))
+		if c.keepBusy(); c.inPlaceChunks() > 0 || env.faults.count("Chunks") > 0 {
+			t.Fatalf("%d chunks are not loaded, after %d reads of rows", c.inPlaceChunks(), env.faults.count("Chunks"))
 		}
 
 		env.faults.on("ReadIndexBlocks", refuseAll)
@@ -415,8 +415,8 @@ func TestAShardWithADamagedOrMissingBlockIsRebuilt_N9_INV8(t *testing.T) {
 						len(env.shards()))
 				}
 				env.crash()
-				if c.wantWord("day15x", "report15@1"); c.unloadedChunks() != reports*chunksPerReport {
-					t.Errorf("the shards have only %d chunks", c.unloadedChunks())
+				if c.wantWord("day15x", "report15@1"); c.inPlaceChunks() != reports*chunksPerReport {
+					t.Errorf("the shards have only %d chunks", c.inPlaceChunks())
 				}
 			})
 		})

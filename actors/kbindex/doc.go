@@ -13,6 +13,9 @@
 // A [Preload] is an index that is loaded before this node owns the knowledge base. It then becomes the serving one.
 // Until then, its [Replica] can follow the journal and answer searches.
 //
+// A large index is stored in shards (shards.go). Its load reads only their roots, and searches read the blocks that they
+// need (shards_blocks.go).
+//
 // Each load first reserves its memory (admission.go), which may evict the indexes of others (eviction.go).
 //
 // The stored index stays usable. An erasure rewrites it (erase.go), and a wake-up row lasts from many changes until

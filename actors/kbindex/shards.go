@@ -126,10 +126,12 @@ func (st shardStore) list(ctx context.Context) (shards []storedShard, leftovers 
 }
 
 func parseShardName(name string) (s storedShard, ok bool) {
-	if _, err := fmt.Sscanf(name, rootName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.version); err == nil {
+	_, err := fmt.Sscanf(name, rootName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.version)
+	if err == nil {
 		return s, true
 	}
-	_, err := fmt.Sscanf(name, headName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.pageCount)
+
+	_, err = fmt.Sscanf(name, headName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.pageCount)
 	return s, err == nil
 }
 

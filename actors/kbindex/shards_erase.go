@@ -148,10 +148,11 @@ func (e *shardEraser) rewriteBlocks(ctx context.Context, s storedShard, ids []st
 	}
 
 	change := storeapi.ShardChange{Remove: []string{s.name()}, PutBlocks: make(map[string][]byte)}
-	root, obsolete, err := shard.WriteChanges(ctx, blocks.NewWriter(s.blockPrefix(), func(some map[string][]byte) error {
+	intoChange := blocks.NewWriter(s.blockPrefix(), func(some map[string][]byte) error {
 		maps.Copy(change.PutBlocks, some)
 		return nil
-	}))
+	})
+	root, obsolete, err := shard.WriteChanges(ctx, intoChange)
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,8 @@ const (
 // errOtherOwner marks a shard of another incarnation or model.
 var errOtherOwner = errors.New("the shard belongs to another index")
 
-// shardLoader opens shards as segments. Of one in blocks, it reads only the root. It skips the documents that have changed since, so the index needs no
-// comparison with the state afterwards.
+// shardLoader opens shards as segments. Of one in blocks, it reads only the root. It skips the documents that have
+// changed since, so the index needs no comparison with the state afterwards.
 type shardLoader struct {
 	*loader
 	store  shardStore

@@ -149,9 +149,13 @@ func (v *View) cachedBytes() (n int64) {
 
 // closeShardsExcept frees the cached blocks of the segments that another view, which may be nil, does not have.
 func (v *View) closeShardsExcept(next *View) {
+	if !v.readsInPlace {
+		return
+	}
+
 	// Most changes keep the segments in their order, and append one.
 	isKept := func(a, b segView) bool { return a.seg == b.seg }
-	if !v.readsInPlace || next != nil && slices.EqualFunc(v.segs, next.segs[:min(len(v.segs), len(next.segs))], isKept) {
+	if next != nil && slices.EqualFunc(v.segs, next.segs[:min(len(v.segs), len(next.segs))], isKept) {
 		return
 	}
 
