@@ -25,7 +25,8 @@ func (s *segView) countVisible(l *wordList) (count int) {
 		return count
 	}
 
-	for p := readPostings(l.list); p.next(); {
+	p := readPostings(l.list)
+	for p.next() {
 		if !s.deadChunks.has(uint32(p.chunk)) {
 			count++
 		}
@@ -57,7 +58,8 @@ func (s *segView) visibleTerms() bitmap {
 	}
 	terms = newBitmap(d.len())
 	for i := range d.len() {
-		for p := readPostings(d.list(i)); p.next(); {
+		p := readPostings(d.list(i))
+		for p.next() {
 			if !m.deadChunks.has(uint32(p.chunk)) {
 				terms.set(uint32(i))
 				break

@@ -166,7 +166,8 @@ func (c *compoundIndex) candidates(text string) (terms []uint32) {
 
 // occursIn reports whether a posting list has a chunk that may contain compounds.
 func (c *compoundIndex) occursIn(list []byte) bool {
-	for p := readPostings(list); p.next(); {
+	p := readPostings(list)
+	for p.next() {
 		if c.chunks.has(uint32(p.chunk)) {
 			return true
 		}

@@ -84,7 +84,8 @@ func (f *compoundFinder) addSpelling(at uint32) {
 	// Most documents with a word have the same language, so the term is rarely looked up twice.
 	var stemmer *analysis.Stemmer
 	term, matches := 0, false
-	for p := readPostings(s.terms.list(spelling)); p.next(); {
+	p := readPostings(s.terms.list(spelling))
+	for p.next() {
 		chunk := uint32(p.chunk)
 		if !f.index.chunks.has(chunk) {
 			continue
@@ -190,7 +191,8 @@ func (f *compoundFinder) matches() (m compoundMatches) {
 // occurrences decodes the matches, except those in some chunks.
 func (m *compoundMatches) occurrences(except bitmap) []occurrence {
 	found := make([]occurrence, 0, postingCount(m.list))
-	for p := readPostings(m.list); p.next(); {
+	p := readPostings(m.list)
+	for p.next() {
 		if !except.has(uint32(p.chunk)) {
 			found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
 		}

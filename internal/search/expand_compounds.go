@@ -49,7 +49,8 @@ func (sc *scope) assumesEnglish() bool {
 func (sc *scope) mayBeCompounded(seg int, list []byte, word, part string) bool {
 	s := sc.view.segs[seg].seg
 	c := s.compounds()
-	for p := readPostings(list); p.next(); {
+	p := readPostings(list)
+	for p.next() {
 		chunk := uint32(p.chunk)
 		if !c.chunks.has(chunk) || c.english.has(chunk) || !sc.isAllowed(seg, chunk) {
 			continue

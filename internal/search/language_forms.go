@@ -85,7 +85,8 @@ func (l *chunkLanguages) in(list *wordList) (found analysis.Languages) {
 	if list.index != nil {
 		return list.index.languages
 	}
-	for p := readPostings(list.list); p.next(); {
+	p := readPostings(list.list)
+	for p.next() {
 		found |= l.of(uint32(p.chunk))
 	}
 	return found
@@ -94,7 +95,8 @@ func (l *chunkLanguages) in(list *wordList) (found analysis.Languages) {
 // filter returns the postings of a short list that are in some languages.
 func (l *chunkLanguages) filter(list []byte, wanted analysis.Languages) []byte {
 	body, count := postingWriter{out: make([]byte, 0, len(list)), last: -1}, 0
-	for p := readPostings(list); p.next(); {
+	p := readPostings(list)
+	for p.next() {
 		if l.of(uint32(p.chunk))&wanted != 0 {
 			body.add(uint32(p.chunk), p.freq)
 			count++

@@ -236,7 +236,8 @@ func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
 				with[at] |= l.index.members.words[i]
 			}
 		default:
-			for p := readPostings(l.list); p.next(); {
+			p := readPostings(l.list)
+			for p.next() {
 				with.set(uint32(p.chunk))
 			}
 		}

@@ -50,7 +50,8 @@ func (s *Segment) tableChunks() bitmap {
 	c.tablesOnce.Do(func() {
 		if at, ok := s.terms.find(string(analysis.MarkRow)); ok {
 			c.tables = newBitmap(s.Chunks())
-			for p := readPostings(s.terms.list(at)); p.next(); {
+			p := readPostings(s.terms.list(at))
+			for p.next() {
 				c.tables.set(uint32(p.chunk))
 			}
 		}

@@ -41,6 +41,9 @@ func (w *postingWriter) add(chunk, frequency uint32) {
 
 // postingReader reads a list that was written by a postingWriter or checked by
 // validPostings.
+//
+// For a long list, declare it before the loop. Go copies a variable of the loop itself in each iteration, which takes
+// longer than decoding a posting.
 type postingReader struct {
 	data  []byte
 	chunk int64
@@ -173,7 +176,8 @@ func (s *Segment) frequenciesOf(x *listIndex) []uint8 {
 		return nil
 	}
 	frequencies := make([]uint8, n)
-	for p := readPostings(x.list); frequencies != nil && p.next(); {
+	p := readPostings(x.list)
+	for frequencies != nil && p.next() {
 		if frequencies[p.chunk] = uint8(p.freq); p.freq > math.MaxUint8 {
 			frequencies = nil
 		}

@@ -59,7 +59,8 @@ func (s *Segment) newListIndex(list []byte) *listIndex {
 		members: newSparseBitmap(min(count, s.Chunks()/64+1)),
 	}
 
-	for p, read := readPostings(list), 1; p.next(); read++ {
+	p := readPostings(list)
+	for read := 1; p.next(); read++ {
 		x.members.append(uint32(p.chunk))
 		if read%skipEvery == 0 {
 			x.skips = append(x.skips, skip{uint32(p.chunk), uint32(len(list) - len(p.data))})
@@ -130,7 +131,8 @@ func (l *wordList) memberSet(buffer *sparseBitmap) *sparseBitmap {
 	}
 
 	buffer.at, buffer.words = buffer.at[:0], buffer.words[:0]
-	for p := readPostings(l.list); p.next(); {
+	p := readPostings(l.list)
+	for p.next() {
 		buffer.append(uint32(p.chunk))
 	}
 	return buffer

@@ -113,7 +113,8 @@ func (s *Segment) union(terms forms, except bitmap) []occurrence {
 
 	found := make([]occurrence, 0, postings)
 	for _, l := range lists {
-		for p := readPostings(l.list); p.next(); {
+		p := readPostings(l.list)
+		for p.next() {
 			if !except.has(uint32(p.chunk)) && l.form.AppliesTo(languages.of(uint32(p.chunk))) {
 				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
 			}

@@ -49,7 +49,8 @@ func (s *Segment) prefixPostings(prefix string, except forms, key string) wordLi
 	isExpensive := u.members.count() >= minCachedPostings
 
 	for _, f := range except {
-		for p := readPostings(s.postingsOfForm(f).list); p.next(); {
+		p := readPostings(s.postingsOfForm(f).list)
+		for p.next() {
 			clearChunks(u.members, uint32(p.chunk), uint32(p.chunk)+1)
 		}
 	}
@@ -75,7 +76,8 @@ func (s *Segment) listsOfPrefixes(prefixes []string) (lists []wordList) {
 func (s *Segment) matchPrefixes(prefixes []string, except bitmap) (found []occurrence) {
 	lists := s.listsOfPrefixes(prefixes)
 	for _, l := range lists {
-		for p := readPostings(l.list); p.next(); {
+		p := readPostings(l.list)
+		for p.next() {
 			if !except.has(uint32(p.chunk)) {
 				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
 			}
@@ -113,7 +115,8 @@ func (u *prefixUnion) addWords(prefix string) {
 	}
 
 	for at := range d.termsWithPrefix(prefix) {
-		for p := readPostings(d.list(at)); p.next(); {
+		p := readPostings(d.list(at))
+		for p.next() {
 			u.add(uint32(p.chunk), p.freq)
 		}
 	}
@@ -125,7 +128,8 @@ func (u *prefixUnion) addSpelling(word string, documents []byte) {
 	s, languages := u.seg, u.seg.chunkLanguages()
 
 	var stems [32]*postingReader // by the position of a language in a set
-	for p := readPostings(documents); p.next(); {
+	p := readPostings(documents)
+	for p.next() {
 		first := uint32(p.chunk)
 		doc, bit := s.docOf(first), bits.TrailingZeros32(uint32(languages.of(first)))
 		if stems[bit] == nil {

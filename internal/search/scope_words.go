@@ -14,7 +14,8 @@ import (
 // Whatever is derived from the dictionary must pass this check, or it would reveal the words of
 // deleted and hidden documents.
 func (sc *scope) isVisible(seg int, list []byte) bool {
-	for p := readPostings(list); p.next(); {
+	p := readPostings(list)
+	for p.next() {
 		if sc.isAllowed(seg, uint32(p.chunk)) {
 			return true
 		}
@@ -25,7 +26,8 @@ func (sc *scope) isVisible(seg int, list []byte) bool {
 // isSpellingVisible is like isVisible for a term that has one posting for each document. A filter
 // on pages may exclude that chunk and allow a later one.
 func (sc *scope) isSpellingVisible(seg int, list []byte) bool {
-	for p := readPostings(list); p.next(); {
+	p := readPostings(list)
+	for p.next() {
 		if _, ok := sc.firstAllowedFrom(seg, uint32(p.chunk)); ok {
 			return true
 		}
