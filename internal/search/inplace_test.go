@@ -43,7 +43,8 @@ func newMixedCorpus(seed int) *mixedCorpus {
 		}
 		c.queries = append(c.queries, queries[:8]...)
 	}
-	rand.New(rand.NewPCG(uint64(seed), 9)).Shuffle(len(c.docs), func(i, j int) { c.docs[i], c.docs[j] = c.docs[j], c.docs[i] })
+	random := rand.New(rand.NewPCG(uint64(seed), 9))
+	random.Shuffle(len(c.docs), func(i, j int) { c.docs[i], c.docs[j] = c.docs[j], c.docs[i] })
 
 	c.queries = append(c.queries,
 		c.Question(), c.docs[0].Chunks[1].Headings[0], `"help desk"`, "maschine antrag",
@@ -109,7 +110,8 @@ func TestAnIndexInPlaceAnswersAsOneInMemory_D5(t *testing.T) {
 		st := storeShards(t, c.docs, 100)
 		resident := residentIndex(t, c.docs, 100)
 
-		for name, x := range map[string]*search.Index{"without a cache": st.open(nil), "cached": st.open(ampleMemory(t))} {
+		indexes := map[string]*search.Index{"without a cache": st.open(nil), "cached": st.open(ampleMemory(t))}
+		for name, x := range indexes {
 			for _, restrict := range []func(*search.View) *search.View{
 				func(v *search.View) *search.View { return v },
 				func(v *search.View) *search.View { return hiding(v, c.docs[0].ID) },
@@ -117,7 +119,8 @@ func TestAnIndexInPlaceAnswersAsOneInMemory_D5(t *testing.T) {
 				for _, text := range c.queries {
 					vector := c.Vector()
 					v, r := forRequest(t, restrict(x.View()))
-					got, want := c.outcome(t.Context(), v, text, vector), c.outcome(t.Context(), restrict(resident.View()), text, vector)
+					got := c.outcome(t.Context(), v, text, vector)
+					want := c.outcome(t.Context(), restrict(resident.View()), text, vector)
 					if got != want || r.Err() != nil {
 						t.Fatalf("seed %d, %s: %q gives\n%s%v\nwant\n%s", seed, name, text, got, r.Err(), want)
 					}
@@ -310,7 +313,7 @@ func TestABusyIndexIsLoadedIfItFits_N8(t *testing.T) {
 	}
 	countSearches(x, 8)
 	if !bytes.Equal(snapshot(t, x), snapshotOfSegment(t, segment(t, c.docs...))) || memory.Blocks().Bytes() > 0 {
-		t.Errorf("the loaded index is not the segment of its documents, or %d bytes are cached", memory.Blocks().Bytes())
+		t.Errorf("the loaded index differs, or %d bytes are cached", memory.Blocks().Bytes())
 	}
 
 	tight := st.open(search.NewMemory(unloaded.Bytes*5/4, t.TempDir(), slog.New(slog.DiscardHandler)))
@@ -345,7 +348,8 @@ func TestALoadedIndexIsUnloadedIfMemoryIsShort_N8(t *testing.T) {
 
 		vector := c.Vector()
 		v, r := forRequest(t, x.View())
-		got, want := c.outcome(t.Context(), v, c.queries[0], vector), c.outcome(t.Context(), loaded, c.queries[0], vector)
+		got := c.outcome(t.Context(), v, c.queries[0], vector)
+		want := c.outcome(t.Context(), loaded, c.queries[0], vector)
 		if got != want || r.Err() != nil || !isUnloaded(v.Stats()) {
 			t.Errorf("%+v gives\n%s%v\nwant\n%s", v.Stats(), got, r.Err(), want)
 		}

@@ -99,7 +99,7 @@ func TestATenantThatReadsMuchKeepsOthersInTheCache_N8(t *testing.T) {
 	readAll(t, blocks.NewReader(t.Context()), many)
 
 	if small.CachedBytes() != before || before == 0 || cache.Bytes() > capacity {
-		t.Errorf("the small tenant has %d of its %d bytes, and the cache %d", small.CachedBytes(), before, cache.Bytes())
+		t.Errorf("it has %d of its %d bytes, and the cache %d", small.CachedBytes(), before, cache.Bytes())
 	}
 }
 
