@@ -136,6 +136,7 @@ function Index({ health }: { health: IndexHealth }): ReactNode {
     ["Keyword search only", count(health.keywordOnlyChunks, "chunk")],
     ["Not indexed", count(health.unsearchableDocuments, "document")],
     ["In memory", health.loaded ? memory : "loads on the next search"],
+    ...(health.inPlaceChunks ? [["Searched in the store", count(health.inPlaceChunks, "chunk")]] : []),
     ["Deleted, awaiting segment merge", count(health.deadChunks, "chunk")],
     [
       "Embedding model",

@@ -1,1 +1,0 @@
-import{Mn as e}from"./index-DqYo7BsA.js";import{t}from"./Badge-Cyu18ZSi.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};
