@@ -152,7 +152,7 @@ func (x *Index) moveDocumentsTo(shard *Shard) {
 }
 
 // hasSameContent reports whether two documents have the same terms and vectors. An attempt always has the same text,
-// but gets its vectors in steps, each of which has a space of its own.
+// but gets its vectors in steps, each in a separate vector space.
 func hasSameContent(a *Segment, docOfA uint32, b *Segment, docOfB uint32) bool {
 	return a.docs[docOfA].attempt == b.docs[docOfB].attempt &&
 		hasVectorsOf(a, docOfA, b, docOfB) && hasVectorsOf(b, docOfB, a, docOfA)
