@@ -1,5 +1,6 @@
 # Three Granary nodes on one machine, with PostgreSQL, Redis, Qdrant, Prometheus and Grafana.
 # Run ./setup.sh first to create the secrets and directories. See docs/guides/install.md.
+# Put your own changes into compose.override.yaml, because an upgrade replaces this file.
 # All ports are published on loopback only.
 name: granary
 
@@ -11,6 +12,8 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
   stop_grace_period: 1m
+  # From .env. Only the variables that are set reach the nodes.
+  environment: [HF_ENDPOINT, HF_HUB_OFFLINE, GRANARY_AUDIT_KEY_FILE]
   depends_on:
     postgres: {condition: service_healthy}
   healthcheck:
@@ -30,19 +33,19 @@ services:
     hostname: n1
     command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n1, --cluster-cert, /etc/granary/keys/n1.pem, --cluster-key, /etc/granary/keys/n1-key.pem]
     ports: ["127.0.0.1:8080:8080"]
-    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n1:/var/lib/granary"]
+    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n1:/var/lib/granary", "./backups:/var/backups/granary"]
   n2:
     <<: *node
     hostname: n2
     command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n2, --cluster-cert, /etc/granary/keys/n2.pem, --cluster-key, /etc/granary/keys/n2-key.pem]
     ports: ["127.0.0.1:8081:8080"]
-    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n2:/var/lib/granary"]
+    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n2:/var/lib/granary", "./backups:/var/backups/granary"]
   n3:
     <<: *node
     hostname: n3
     command: [serve, --config, /etc/granary/granary.yaml, --pull-model, --node, n3, --cluster-cert, /etc/granary/keys/n3.pem, --cluster-key, /etc/granary/keys/n3-key.pem]
     ports: ["127.0.0.1:8082:8080"]
-    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n3:/var/lib/granary"]
+    volumes: ["./granary.yaml:/etc/granary/granary.yaml:ro", "./secrets/nodes:/etc/granary/keys:ro", "./data/n3:/var/lib/granary", "./backups:/var/backups/granary"]
 
   # Starts only with COMPOSE_PROFILES=slack. See docs/guides/slack.md.
   slack:

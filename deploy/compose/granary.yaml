@@ -24,6 +24,9 @@ redis:
 qdrant:
   url: http://qdrant:6334
   api_key_file: /etc/granary/keys/qdrant-key
+# Daily backups into the folder "backups" beside this file, which should be on another disk. See docs/guides/backup.md.
+# backup:
+#   directory: /var/backups/granary
 # Source files are stored in PostgreSQL. To use an S3-compatible bucket, fill this in, and put its key
 # into secrets/nodes. See docs/guides/object-storage.md.
 # bucket:

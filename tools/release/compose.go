@@ -27,6 +27,14 @@ func compose(_ context.Context, r *release) error {
 			}
 		}
 	}
+
+	// upgrade.sh compares with this copy, to see whether the operator has edited the file that it would replace.
+	for _, f := range files {
+		if path.Base(f.name) == "compose.yaml" {
+			files = append(files, generatedFile(path.Join(path.Dir(f.name), ".compose.yaml.released"), f.text))
+			break
+		}
+	}
 	return writeArchive(filepath.Join(r.out, name+".tar.gz"), files, r.time)
 }
 

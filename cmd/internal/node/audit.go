@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 const auditStopTimeout = 5 * time.Second
 
 func (c *Completed) checkAudit() error {
+	setDefault(&c.Audit.KeyFile, os.Getenv("GRANARY_AUDIT_KEY_FILE"))
+
 	for _, s := range c.TrustedProxies {
 		p, err := netip.ParsePrefix(s)
 		if address, addressErr := netip.ParseAddr(s); addressErr == nil {
