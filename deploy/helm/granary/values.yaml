@@ -1,4 +1,4 @@
-# Default values. See docs/guides/kubernetes.md for installation.
+# The defaults are for production, and values-laptop.yaml is for a trial. See docs/guides/kubernetes.md.
 
 image:
   repository: granary
@@ -17,9 +17,10 @@ namespace:
     environment: production
     pod-security.kubernetes.io/enforce: restricted
 
-# Create these Secrets before installing. The chart does not create them.
+# The chart creates no Secrets. `granary init kubernetes` prints these two.
 secrets:
-  # master.key, signing.key, audit.key, receipts.key, gossip.key, redis-password, qdrant-api-key.
+  # master.key, signing.key, audit.key, receipts.key, gossip.key, redis-password, qdrant-api-key,
+  # and for postgres.standalone also postgres-password and postgres-admin-password.
   # A further key NAME is mounted if `config` names the file /etc/granary/keys/NAME.
   keys: granary-keys
   # ca.crt, tls.crt and tls.key for mutual TLS between nodes, as cert-manager writes them. DNS name: granary-node.
@@ -45,7 +46,7 @@ privateCA:
   secretName: ""
   key: ca.crt
 
-# The following four apply to gateways, hosts and workers.
+# The following four apply to gateways, hosts, workers and the backup pod.
 serviceAccount:
   annotations: {}  # such as eks.amazonaws.com/role-arn
 extraVolumes: []
@@ -111,7 +112,7 @@ workers:
 # granary-autoscaler scales gateways, hosts and workers, replacing the HorizontalPodAutoscaler.
 autoscaler:
   enabled: false
-  image: granary-autoscaler
+  image: ""  # a repository; default: image.repository followed by -autoscaler
   replicas: 2
   # Secret with an operator token under the key "token".
   tokenSecret: granary-operator
@@ -167,9 +168,42 @@ httpRoute:
   # 0s disables the timeout, which would cut off uploads and streams. Use null if your Gateway does not support timeouts.
   timeouts: {request: 0s}
 
-# PostgreSQL. Requires the CloudNativePG operator.
+# Granary's own backups, which one extra pod writes to a volume or a bucket. See docs/guides/kubernetes-backup.md.
+# The schedule goes into `config.backup`. The default is one backup a day, of which seven are kept.
+backup:
+  volume:
+    enabled: false
+    size: 100Gi
+    storageClass: ""
+    existingClaim: ""  # a PersistentVolumeClaim of your own, instead
+  # An existing S3-compatible bucket. Without a url, it is in the store of `bucket`, and uses that key.
+  bucket:
+    url: ""
+    name: ""
+    prefix: ""
+    region: ""
+    credentials: keys   # as for `bucket`
+    existingSecret: ""
+  # Removes all nodes, so that you can restore into an empty database from the backup pod.
+  restoring: false
+  # Tells `granary doctor` that you back up your own database by other means.
+  external: false
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {cpu: "1", memory: 2Gi}
+  env: []  # in addition to gateway.env
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+# PostgreSQL. Requires the CloudNativePG operator, unless it is standalone.
 postgres:
   enabled: true
+  # One pod of the image postgres:17, without an operator or failover. It uses only imageName, parameters, storage
+  # and resources. You cannot change this for an installed release.
+  standalone: false
   instances: 3  # with 2, writes stop whenever the standby is unavailable
   # Promote a standby only if it has every acknowledged commit. Needs CloudNativePG 1.28 or later.
   failoverQuorum: true

@@ -33,6 +33,16 @@ granary.dev/node: "true"
 {{- end }}
 {{- end }}
 
+{{/* Charts up to 0.8.0 defaulted to granary-autoscaler, whatever image.repository was. Where that works, it stays. */}}
+{{- define "granary.autoscalerRepository" -}}
+{{- $repository := printf "%s-autoscaler" .Values.image.repository }}
+{{- $live := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-autoscaler" (include "granary.name" .)) }}
+{{- range dig "spec" "template" "spec" "containers" list $live }}
+{{- if and (hasPrefix "granary-autoscaler:" .image) (dig "status" "readyReplicas" 0 $live) }}{{ $repository = "granary-autoscaler" }}{{ end }}
+{{- end }}
+{{- .Values.autoscaler.image | default $repository }}
+{{- end }}
+
 {{/* Not empty if the values set an environment variable for any node: (list $ "NAME").
 The chart then names no file for that secret, because the file would override the variable. */}}
 {{- define "granary.setsEnv" -}}
@@ -45,6 +55,16 @@ The chart then names no file for that secret, because the file would override th
 {{/* Not empty if the bucket's credentials come from a Secret. */}}
 {{- define "granary.hasBucketKeys" -}}
 {{- if and .Values.bucket.url (eq (.Values.bucket.credentials | default "keys") "keys") }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if CloudNativePG runs the database. */}}
+{{- define "granary.hasPostgresOperator" -}}
+{{- if and .Values.postgres.enabled (not .Values.postgres.standalone) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the chart runs the database itself, in one pod. */}}
+{{- define "granary.hasStandalonePostgres" -}}
+{{- if and .Values.postgres.enabled .Values.postgres.standalone }}true{{ end }}
 {{- end }}
 
 {{- define "granary.store" -}}
@@ -120,7 +140,7 @@ annotations: {granary.dev/replicas: autoscaled}
 {{- if (.Values.workers).enabled }}
 {{- $workers = ternary (splitList "-" (toString .Values.autoscaler.workers) | last) .Values.workers.replicas .Values.autoscaler.enabled }}
 {{- end }}
-{{- mul $each (add $gateways $hosts $workers (ternary 0 1 .Values.gateway.persistence.enabled)) }}
+{{- mul $each (add $gateways $hosts $workers (ternary 0 1 (empty (include "granary.hasBackups" .))) (ternary 0 1 .Values.gateway.persistence.enabled)) }}
 {{- end }}
 
 {{/* PostgreSQL's max_connections. The default does not follow the replicas, because a change restarts the database. */}}

@@ -1,11 +1,17 @@
-{{/* Pod template of a node: (list $ "gateway" .Values.gateway), and likewise for "host" and "worker". */}}
+{{/* Pod template of a node: (list $ "gateway" .Values.gateway), and likewise for "host", "worker" and "backup". */}}
 {{- define "granary.node" -}}
 {{- $ := index . 0 }}
 {{- $role := index . 1 }}
 {{- $v := index . 2 }}
 {{- $name := include "granary.name" $ }}
 {{- $volume := and (eq $role "gateway") $v.persistence.enabled }}
-{{- $config := include (print $.Template.BasePath "/config.yaml") $ }}
+{{- $isBackup := eq $role "backup" }}
+{{- $idles := and $isBackup $v.restoring }}
+{{- $configKind := list $ (ternary "backup" "node" $isBackup) }}
+{{- $config := include "granary.config" $configKind }}
+{{- $backupVolume := and $isBackup (include "granary.hasBackupVolume" $) }}
+{{- $backupKeys := and $isBackup (include "granary.hasBackupKeys" $) }}
+{{- $standalone := include "granary.hasStandalonePostgres" $ }}
 {{- $keyFiles := regexFindAll `/etc/granary/keys/[-.\w]+` $config -1 | uniq }}
 {{- $ca := $.Values.privateCA | default dict }}
 {{- $hasCA := or $ca.configMapName $ca.secretName }}
@@ -34,6 +40,9 @@ spec:
   securityContext:
     {{- $user := $.Values.podSecurityContext | default (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}
     {{- $confined := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+    {{- if $backupVolume }}{{/* Otherwise each start changes the owner of every file of the backups. */}}
+    {{- $_ := set $confined "fsGroupChangePolicy" "OnRootMismatch" }}
+    {{- end }}
     {{- toYaml (mergeOverwrite $confined $user) | nindent 4 }}
   # Leaves time for the node to drain.
   terminationGracePeriodSeconds: 120
@@ -56,13 +65,17 @@ spec:
       image: {{ include "granary.image" $ }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       args:
+        {{- if $idles }}
+        - idle
+        {{- else }}
         - serve
         - --config=/etc/granary/config/granary.yaml
         - --node=$(POD_NAME)
         - --advertise=$(POD_IP)
-        - --roles={{ $role }}
-        {{- if $.Values.pullModel }}
+        - --roles={{ ternary "gateway" $role $isBackup }}
+        {{- if and $.Values.pullModel (not $isBackup) }}
         - --pull-model
+        {{- end }}
         {{- end }}
       env:
         - name: POD_NAME
@@ -80,6 +93,27 @@ spec:
         {{- if $hasCA }}
         - {name: SSL_CERT_DIR, value: "/etc/ssl/certs:/etc/granary/ca"}
         {{- end }}
+        {{- if include "granary.hasExternalBackups" $ }}
+        - {name: GRANARY_BACKUP_EXTERNAL, value: "1"}
+        {{- end }}
+        {{- if $isBackup }}
+        # For `granary backup list` and `granary backup restore`.
+        - {name: GRANARY_CONFIG, value: /etc/granary/config/granary.yaml}
+        {{- with $v.bucket }}
+        {{- if and .name .url }}
+        - {name: GRANARY_BACKUP_BUCKET_URL, value: {{ quote .url }}}
+        {{- with .region }}
+        - {name: GRANARY_BACKUP_BUCKET_REGION, value: {{ quote . }}}
+        {{- end }}
+        {{- if not $backupKeys }}
+        - {name: GRANARY_BACKUP_BUCKET_CREDENTIALS, value: {{ quote .credentials }}}
+        {{- end }}
+        {{- end }}
+        {{- end }}
+        {{- end }}
+        {{- if $standalone }}
+        - {name: GRANARY_STORE, value: "postgres://granary@{{ $name }}-postgres/granary"}
+        {{- else }}
         {{- if not (include "granary.setsEnv" (list $ "GRANARY_STORE")) }}
         - {name: GRANARY_STORE_FILE, value: /etc/granary/store/url}
         {{- end }}
@@ -89,6 +123,7 @@ spec:
             secretKeyRef:
               name: {{ include "granary.store" $ }}
               key: {{ $.Values.postgres.existingSecretKey }}
+        {{- end }}
         {{- if and $.Values.redis.enabled (not (has "/etc/granary/keys/redis-password" $keyFiles)) }}
         - name: GRANARY_REDIS_PASSWORD
           valueFrom:
@@ -99,7 +134,8 @@ spec:
           valueFrom:
             secretKeyRef: {name: {{ $.Values.secrets.keys }}, key: qdrant-api-key}
         {{- end }}
-        {{- with $v.env }}
+        {{- /* The backup pod needs what the gateways get from variables, such as the database or a key. */}}
+        {{- with ternary (concat ($.Values.gateway.env | default list) ($v.env | default list)) $v.env $isBackup }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       ports:
@@ -110,6 +146,7 @@ spec:
         - {name: gossip, containerPort: 7946}
         - {name: gossip-udp, containerPort: 7946, protocol: UDP}
         - {name: actors, containerPort: 7947}
+      {{- if not $idles }}
       # The metrics port responds from startup, even while the node waits for its database.
       livenessProbe:
         httpGet: {path: /health, port: metrics, scheme: {{ include "granary.scheme" $ }}}
@@ -121,6 +158,7 @@ spec:
         initialDelaySeconds: 5
         periodSeconds: 5
         timeoutSeconds: 3
+      {{- end }}
       resources:
         {{- toYaml $v.resources | nindent 8 }}
       securityContext:
@@ -139,14 +177,22 @@ spec:
         {{- if $hasCA }}
         - {name: ca, mountPath: /etc/granary/ca, readOnly: true}
         {{- end }}
+        {{- if not $standalone }}
         - {name: store, mountPath: /etc/granary/store, readOnly: true}
+        {{- end }}
+        {{- if $backupKeys }}
+        - {name: granary-backup-bucket, mountPath: /etc/granary/backup-bucket, readOnly: true}
+        {{- end }}
+        {{- if $backupVolume }}
+        - {name: granary-backups, mountPath: /var/backups/granary}
+        {{- end }}
         - {name: data, mountPath: /var/lib/granary}
         {{- with $.Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
   volumes:
     - name: config
-      configMap: {name: {{ $name }}}
+      configMap: {name: {{ include "granary.configName" $configKind }}}
     - name: keys
       secret:
         secretName: {{ $.Values.secrets.keys }}
@@ -174,13 +220,24 @@ spec:
       configMap: {name: {{ $ca.configMapName }}, items: {{ $items }}}
       {{- end }}
     {{- end }}
+    {{- if $backupKeys }}
+    - name: granary-backup-bucket
+      secret: {secretName: {{ required "backup.bucket.existingSecret is required" $v.bucket.existingSecret }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $backupVolume }}
+    - name: granary-backups
+      persistentVolumeClaim: {claimName: {{ $v.volume.existingClaim | default (printf "%s-backup" $name) }}}
+    {{- end }}
+    {{- if not $standalone }}
     - name: store
       secret:
         secretName: {{ include "granary.store" $ }}
         defaultMode: 0440
         items: [{key: {{ $.Values.postgres.existingSecretKey | quote }}, path: url}]
+    {{- end }}
     {{- $taken := dict "config" true "keys" true "nodes" true "store" true "data" true "ca" $hasCA
-      "tls" $.Values.tls.secretName "bucket" (include "granary.hasBucketKeys" $) }}
+      "tls" $.Values.tls.secretName "bucket" (include "granary.hasBucketKeys" $)
+      "granary-backups" $backupVolume "granary-backup-bucket" $backupKeys }}
     {{- range $.Values.extraVolumes }}
     {{- $extra := toString .name }}
     {{- if get $taken $extra }}

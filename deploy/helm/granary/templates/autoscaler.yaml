@@ -1,4 +1,4 @@
-{{- if .Values.autoscaler.enabled }}
+{{- if and .Values.autoscaler.enabled (not (.Values.backup).restoring) }}
 {{- $name := include "granary.name" . }}
 {{- $account := printf "%s-autoscaler" $name }}
 {{- with .Values.autoscaler }}
@@ -33,7 +33,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: autoscaler
-          image: {{ .image }}:{{ $.Values.image.tag | default $.Chart.AppVersion | toString | trimSuffix "-complete" }}
+          image: {{ include "granary.autoscalerRepository" $ }}:{{ $.Values.image.tag | default $.Chart.AppVersion | toString | trimSuffix "-complete" }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           args:
             - --server={{ .server | default (printf "%s://%s:%v" $scheme $name $.Values.service.port) }}

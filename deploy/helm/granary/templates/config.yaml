@@ -1,65 +1,40 @@
 {{- $name := include "granary.name" . }}
-{{- $keys := "/etc/granary/keys" }}
-{{- $nodes := "/etc/granary/nodes" }}
-{{- $config := dict
-  "data" "/var/lib/granary"
-  "listen" ":8080"
-  "log_format" "json"
-  "stop_wait" .Values.gateway.stopWait
-  "tls" (dict "upstream" true)
-  "auth" (dict "key_file" (printf "%s/signing.key" $keys))
-  "encryption" (dict "master_key_file" (printf "%s/master.key" $keys))
-  "audit" (dict "key_file" (printf "%s/audit.key" $keys))
-  "receipts" (dict "key_file" (printf "%s/receipts.key" $keys))
-  "metrics" (dict "listen" ":9464")
-  "cluster" (dict
-    "gossip" ":7946"
-    "actors" ":7947"
-    "join" (list (printf "%s-nodes:7946" $name))
-    "ca_file" (printf "%s/ca.crt" $nodes)
-    "cert_file" (printf "%s/tls.crt" $nodes)
-    "key_file" (printf "%s/tls.key" $nodes)
-    "gossip_key_file" (printf "%s/gossip.key" $keys)) }}
-{{- if ((.Values.config).encryption).kms_uri }}
-{{- $_ := unset $config "encryption" }}
+{{- $kinds := list "node" }}
+{{- if include "granary.hasBackups" . }}{{ $kinds = append $kinds "backup" }}{{ end }}
+{{- range $kind := $kinds }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "granary.configName" (list $ $kind) }}
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "granary.labels" (list $ "config") | nindent 4 }}
+  # While an upgrade is unfinished or stuck, the pods of the previous revision need this to start again.
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+immutable: true
+data:
+  granary.yaml: |
+    {{- include "granary.config" (list $ $kind) | nindent 4 }}
 {{- end }}
-{{- with .Values.trustedProxies }}
-{{- $_ := set $config "trusted_proxies" . }}
-{{- end }}
-{{- if .Values.tls.secretName }}
-{{- $_ := set $config "tls" (dict "cert_file" "/etc/granary/tls/tls.crt" "key_file" "/etc/granary/tls/tls.key") }}
-{{- end }}
-{{- if or .Values.bucket.url .Values.bucket.name }}
-{{- $bucket := pick .Values.bucket "name" "prefix" "region" }}
-{{- $_ := set $bucket "url" (required "bucket.url is required" .Values.bucket.url) }}
-{{- if include "granary.hasBucketKeys" . }}
-{{- $_ := set $bucket "access_key_id_file" "/etc/granary/bucket/access-key-id" }}
-{{- $_ := set $bucket "secret_access_key_file" "/etc/granary/bucket/secret-access-key" }}
-{{- else }}
-{{- $_ := set $bucket "credentials" .Values.bucket.credentials }}
-{{- end }}
-{{- $_ := set $config "bucket" $bucket }}
-{{- end }}
-{{- if .Values.redis.enabled }}
-{{- $_ := set $config "redis" (dict "addresses" (list (printf "%s-redis:6379" $name))) }}
-{{- if not (include "granary.setsEnv" (list . "GRANARY_REDIS_PASSWORD")) }}
-{{- $_ := set $config.redis "password_file" (printf "%s/redis-password" $keys) }}
-{{- end }}
-{{- end }}
-{{- if .Values.qdrant.enabled }}
-{{- $_ := set $config "qdrant" (dict "url" (printf "http://%s-qdrant:6334" $name)) }}
-{{- if not (include "granary.setsEnv" (list . "GRANARY_QDRANT_API_KEY")) }}
-{{- $_ := set $config.qdrant "api_key_file" (printf "%s/qdrant-api-key" $keys) }}
-{{- end }}
-{{- $_ := set $config "embedding" (dict "vectors" "qdrant") }}
-{{- end }}
+
+{{- /* Pods of 0.8.0 and earlier mount a ConfigMap with a fixed name. Helm would delete it, so it is repeated unchanged. */}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name }}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ $.Release.Namespace }}
   labels:
-    {{- include "granary.labels" (list . "config") | nindent 4 }}
+    {{- include "granary.labels" (list $ "config") | nindent 4 }}
+  annotations:
+    kubernetes.io/description: Only pods of Granary 0.8.0 and earlier read this. Delete it when none is left.
 data:
-  granary.yaml: |
-    {{- toYaml (mergeOverwrite $config (deepCopy .Values.config)) | nindent 4 }}
+  {{- toYaml .data | nindent 2 }}
+{{- end }}
+{{- end }}

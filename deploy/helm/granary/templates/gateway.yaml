@@ -1,3 +1,4 @@
+{{- if not (.Values.backup).restoring }}
 {{- $name := include "granary.name" . }}
 {{- $volume := .Values.gateway.persistence }}
 {{- $kind := ternary "StatefulSet" "Deployment" $volume.enabled }}
@@ -69,5 +70,6 @@ spec:
   behavior:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

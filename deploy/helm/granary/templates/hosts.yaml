@@ -1,3 +1,4 @@
+{{- if not (.Values.backup).restoring }}
 {{- $name := include "granary.name" . }}
 {{- $replicas := include "granary.replicas" (list . "StatefulSet" (printf "%s-host" $name) .Values.hosts.replicas .Values.autoscaler.enabled) }}
 # A StatefulSet, because placement depends on node names: a restarted pod gets its partitions back.
@@ -19,3 +20,4 @@ spec:
       {{- include "granary.selector" (list . "host") | nindent 6 }}
   template:
     {{- include "granary.node" (list . "host" .Values.hosts) | nindent 4 }}
+{{- end }}

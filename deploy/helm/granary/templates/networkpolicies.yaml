@@ -37,7 +37,7 @@ spec:
     - ports: [{port: 7946}, {port: 7946, protocol: UDP}, {port: 7947}]
       to:
         - {{ $nodes }}
-    {{- if .Values.postgres.enabled }}
+    {{- if include "granary.hasPostgresOperator" . }}
     - ports: [{port: 5432}]
       to:
         - podSelector: {matchLabels: {cnpg.io/cluster: {{ $name }}-postgres}}
@@ -46,6 +46,11 @@ spec:
     - ports: [{port: {{ $policies.database.port | default 5432 }}}]
       to:
         {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- if include "granary.hasStandalonePostgres" . }}
+    - ports: [{port: 5432}]
+      to:
+        - podSelector: {matchLabels: {{ include "granary.selector" (list . "postgres") | fromYaml | toJson }}}
     {{- end }}
     {{- range $part, $port := dict "redis" 6379 "qdrant" 6334 }}
     {{- if (index $.Values $part).enabled }}
@@ -115,7 +120,25 @@ spec:
       to:
         - podSelector: {matchLabels: {{ include "granary.selector" (list . "qdrant") | fromYaml | toJson }}}
 {{- end }}
-{{- if .Values.postgres.enabled }}
+{{- if include "granary.hasStandalonePostgres" . }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-postgres
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "granary.labels" (list . "postgres") | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "granary.selector" (list . "postgres") | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 5432}]
+      from:
+        - {{ $nodes }}
+{{- else if .Values.postgres.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

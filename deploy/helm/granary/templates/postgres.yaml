@@ -1,5 +1,14 @@
-{{- if .Values.postgres.enabled }}
+{{- if include "granary.hasPostgresOperator" . }}
 {{- $name := include "granary.name" . }}
+{{- /* Only a real cluster returns a list, so `helm template` skips these checks. */}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-postgres" $name) }}
+{{- fail "this release has a standalone PostgreSQL, and CloudNativePG would replace it with an empty database: keep postgres.standalone, or restore a backup into a new release" }}
+{{- end }}
+{{- if not (.Capabilities.APIVersions.Has "postgresql.cnpg.io/v1") }}
+{{- fail "the cluster lacks the CloudNativePG operator: install it, or use your own database (postgres.existingSecret), or start with values-laptop.yaml. See docs/guides/kubernetes.md" }}
+{{- end }}
+{{- end }}
 {{- with .Values.postgres }}
 {{- /* `helm upgrade --reuse-values` omits values that the installed chart did not have. */}}
 {{- $barman := .barmanCloud | default dict }}

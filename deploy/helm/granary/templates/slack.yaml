@@ -1,4 +1,4 @@
-{{- if (.Values.slack).enabled }}
+{{- if and (.Values.slack).enabled (not (.Values.backup).restoring) }}
 {{- $name := include "granary.name" . }}
 {{- with .Values.slack }}
 apiVersion: apps/v1

@@ -1,4 +1,4 @@
-{{- if (.Values.workers).enabled }}
+{{- if and (.Values.workers).enabled (not (.Values.backup).restoring) }}
 {{- $name := include "granary.name" . }}
 {{- $replicas := include "granary.replicas" (list . "Deployment" (printf "%s-worker" $name) .Values.workers.replicas .Values.autoscaler.enabled) }}
 # A Deployment without a disruption budget, because a worker owns nothing: losing one only repeats its steps.
