@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
@@ -32,12 +33,14 @@ accepts it, the token is saved in granary/logins.json in your user configuration
 With --email, you sign in as a member instead. The command prompts for your password, and for a code
 if you have a second factor. Without a terminal, it reads each from a line of standard input.
 
+With --wait, the command first waits until the server is ready, for five minutes or for --timeout.
+
 Commands look for the server and token in this order: flags, environment variables, the saved login,
 and a development server's token in ./data. A saved token is sent only to the server it was saved
 for.`,
 		Example: `  granary login https://kb.example.com
   granary login https://kb.example.com --tenant acme --email ada@example.com
-  granary login http://127.0.0.1:8080 --token-file data/dev-token
+  granary login http://127.0.0.1:8080 --token-file data/dev-token --wait
   pass show granary | granary login https://kb.example.com`,
 		Args: cobra.MaximumNArgs(1),
 	})
@@ -45,6 +48,7 @@ for.`,
 		"save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
 	email := cmd.Flags().String("email", "", "sign in as the member with this address, with a password")
 	tenant := cmd.Flags().String("tenant", "", "with --email: the ID of your tenant (default: the server's default)")
+	wait := cmd.Flags().Bool("wait", false, "wait until a server that is still starting is ready")
 
 	cmd.RunE = a.RunLocal(func(ctx context.Context, out *output.Printer, args []string) error {
 		server, err := serverArg(a, args)
@@ -55,7 +59,15 @@ for.`,
 			return cmdutil.Usagef("--tenant requires --email")
 		case *email != "" && (*operator || a.Flags.TokenFile != ""):
 			return cmdutil.Usagef("--email cannot be combined with --operator or --token-file")
-		case *email != "":
+		}
+
+		// The wait comes first, because a development server writes its token file while it starts.
+		if *wait {
+			if err := awaitServer(ctx, a, out, server, cmd.Flags().Changed("timeout")); err != nil {
+				return err
+			}
+		}
+		if *email != "" {
 			return logInAsMember(ctx, a, out, server, *tenant, *email)
 		}
 
@@ -77,6 +89,34 @@ func serverArg(a *cmdutil.App, args []string) (*url.URL, error) {
 		return nil, cmdutil.Usagef("specify the server either as an argument or with --server, not both")
 	}
 	return cmdutil.ParseServer(args[0])
+}
+
+// defaultServerWait is how long --wait lasts without --timeout. A first start may have to download a model.
+const defaultServerWait = 5 * time.Minute
+
+// awaitServer returns when the server is ready. It sends no credential.
+func awaitServer(ctx context.Context, a *cmdutil.App, out *output.Printer, server *url.URL, hasTimeout bool) error {
+	s, err := a.NewSession(server, cmdutil.Token{})
+	if err != nil {
+		return err
+	}
+	defer s.Transport.Close()
+
+	limit := defaultServerWait
+	if hasTimeout {
+		limit = s.Timeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	// Waiting does not mend a wrong scheme or an untrusted certificate.
+	if _, err := s.ProbeReady(ctx, server); err == nil || errors.As(err, new(*cmdutil.TLSError)) || ctx.Err() != nil {
+		return err
+	}
+
+	out.Notef("waiting up to %s until %s is ready", limit, s.Server)
+	_, err = s.AwaitReady(ctx, server)
+	return err
 }
 
 // maxTokenBytes limits how many bytes are read as a token. Real tokens are much shorter.

@@ -17,6 +17,7 @@ import (
 
 // addOptions are the flags of doc add.
 type addOptions struct {
+	create      bool
 	wait        bool
 	id          string
 	name        string
@@ -68,7 +69,7 @@ documents are durably queued, or with --wait when all are processed. --dry-run c
 readable; it does not parse files or fetch URLs.
 
 --json prints one object for each server response and, with --wait, each document's final event.`,
-		Example: `  granary doc add handbook ./docs --wait
+		Example: `  granary doc add handbook ./docs --create --wait
   granary doc add handbook leave.md travel.pdf --meta team=people --meta year:=2027
   granary doc add handbook salaries.md --allow user:u17 --allow group:ops --deny user:u42
   granary doc add handbook https://example.com/policy.html
@@ -77,12 +78,15 @@ readable; it does not parse files or fetch URLs.
 	}
 	var o addOptions
 	f := cmd.Flags()
+	f.BoolVar(&o.create, "create", false, "create the knowledge base with default settings if it does not exist")
 	f.StringVar(&o.id, "id", "", "document id (single source only)")
 	f.StringVar(&o.name, "name", "", "display name (single source only)")
 	f.BoolVar(&o.prune, "prune", false, "delete documents whose files were removed from the folder")
 	o.flags(f)
 	a.AddWideningFlag(cmd)
-	cmd.RunE = runAdd(a, &o)
+
+	add := runAdd(a, &o)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.suggestCreate(add(cmd, args)) }
 	return cmd
 }
 
@@ -127,6 +131,14 @@ func runAdd(a *cmdutil.App, o *addOptions) func(*cobra.Command, []string) error 
 		if err != nil {
 			return err
 		}
+
+		// The sources come first, so that a mistyped path leaves no empty knowledge base behind.
+		if o.create {
+			if exists, err := o.ensureKnowledgeBase(ctx, s, out, args[0], len(set.list)); err != nil || !exists {
+				return err
+			}
+		}
+
 		o.wait = o.wait || o.waitFinal
 		ad := &adder{session: s, options: *o, template: template, kb: resource.KBName(args[0]), show: newDisplay(out)}
 		s.Consent.Pause = ad.show.pause
