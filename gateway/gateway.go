@@ -59,6 +59,9 @@ type Gateway struct {
 	inFlight atomic.Int64 // HTTP requests being served
 	open     atomic.Int64 // connections
 
+	isQuiescing atomic.Bool  // responses end their connections
+	finiteCalls atomic.Int64 // authenticated calls that end by themselves
+
 	shutdown sync.Once
 	stopped  chan struct{} // closed when shutdown is done
 }
@@ -136,8 +139,8 @@ func (g *Gateway) Handler() http.Handler { return g.handler }
 // apiServer holds the RPCs that need a tenant's credential.
 func (g *Gateway) apiServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.holdThroughOutages(), g.auth.Authenticate, g.noticeSearches, g.refuseWhenFull, reserveMemory,
-		g.validate, receiveUpload, g.cacheReads)
+		g.deadline, g.holdThroughOutages(), g.auth.Authenticate, g.countFiniteCalls, g.noticeSearches,
+		g.refuseWhenFull, reserveMemory, g.validate, receiveUpload, g.cacheReads)
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	members.Register(s, g.backend, members.Config{
 		Passwords:     g.cfg.Passwords,
@@ -177,7 +180,8 @@ func (g *Gateway) apiServer() *connect.Server {
 // both kinds of credential.
 func (g *Gateway) operatorServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
-		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, reserveMemory, g.validate, neverCached)
+		g.deadline, g.auth.AuthenticateOperator, g.countFiniteCalls, g.refuseWhenFull, reserveMemory, g.validate,
+		neverCached)
 	operator.Register(s, g.backend, operator.Config{
 		Cluster:    g.cfg.Cluster,
 		SingleNode: g.cfg.SingleNode,
@@ -252,5 +256,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}
-	return g.boundConnections(disableProxyBuffering(g.cors(sessioncookie.Resolve(g.admission.Handler(mux))))), nil
+
+	routes := disableProxyBuffering(g.cors(sessioncookie.Resolve(g.admission.Handler(mux))))
+	return g.boundConnections(g.dismissClients(routes)), nil
 }

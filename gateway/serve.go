@@ -49,7 +49,7 @@ func (g *Gateway) newServer() *http.Server {
 		IdleTimeout:       idleTime,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelDebug),
-		ConnContext:       httpcompat.ConnContext,
+		ConnContext:       connContext,
 		ConnState:         g.countConnection,
 	}
 }
@@ -78,9 +78,6 @@ func (g *Gateway) Serve(ctx context.Context, listener net.Listener) error {
 	}
 	return err
 }
-
-// Quiesce fails the readiness probes, and keeps serving the requests that still arrive.
-func (g *Gateway) Quiesce() { g.health.stop() }
 
 // Shutdown stops serving within Grace + 1 s, or when ctx ends. The node reports that it is not ready and stops
 // accepting connections. Running calls get Grace, and are then canceled; streams answer UNAVAILABLE with a retry delay,

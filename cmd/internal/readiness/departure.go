@@ -10,8 +10,13 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// leaveTimeout is the longest wait for other nodes to take over the partitions.
-const leaveTimeout = 40 * time.Second
+const (
+	// leaveTimeout is the longest wait for other nodes to take over the partitions.
+	leaveTimeout = 40 * time.Second
+	// drainTimeout is the longest wait for running calls, such as answers and uploads. With the other waits of a stop,
+	// it fits into the 120 s that the chart gives a pod.
+	drainTimeout = 30 * time.Second
+)
 
 // Departure is the first step of a node's shutdown, while everything behind the gateway still works.
 type Departure struct {
@@ -23,8 +28,8 @@ type Departure struct {
 }
 
 // Leave hands the node's partitions to the others, and keeps serving for at least linger, until load balancers have
-// noticed. A node that cannot leave, for example during a database outage, still stops: the others take over when its
-// lease expires.
+// noticed. It then lets the running calls finish. A node that cannot leave, for example during a database outage, still
+// stops: the others take over when its lease expires.
 func (d Departure) Leave(ctx context.Context, linger time.Duration) {
 	// Fail the readiness checks first, so that load balancers notice while the partitions move.
 	d.Probe.stopping.Store(true)
@@ -45,4 +50,12 @@ func (d Departure) Leave(ctx context.Context, linger time.Duration) {
 	}
 
 	<-lingered
+
+	// Without stop_wait, or after ^C, somebody waits for the exit.
+	if linger > 0 {
+		ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+		defer cancel()
+
+		d.Gateway.Drain(ctx)
+	}
 }
