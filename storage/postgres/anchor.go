@@ -93,7 +93,8 @@ func (a *anchor) admit(ctx context.Context, c *pgx.Conn) error {
 	case known == nil || a.isBoundTo(found):
 	case found.database() != known.database():
 		why = "it was restored or upgraded"
-	case !found.mayBeRestartOf(*known):
+	case !found.mayBeRestartOf(*known), found.address != known.address && a.acked.Load() == 0:
+		// Before its first heartbeat, the store cannot tell a restart elsewhere from an older copy.
 		why = "another server has taken over"
 	case beat < a.acked.Load():
 		why = "it restarted with older data"

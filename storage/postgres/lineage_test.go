@@ -234,3 +234,43 @@ func TestH4_NewNodesOfTheSameInstallationFollowAMovedDatabase(t *testing.T) {
 		})
 	}
 }
+
+// A pod's address changes with each restart. After a crash, the server could as well be a snapshot that has the last
+// heartbeat, but not the writes after it.
+func TestO2_OnlyACleanRestartMayChangeTheServersAddress(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	db, err := pgtest.Start(ctx, pgtest.Options{TCP: true})
+	pgtest.SkipWithout(t, err)
+	t.Cleanup(func() { check(t, db.Stop()) })
+	check(t, db.Do(ctx, "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`))
+	check(t, db.Do(ctx, "postgres", `CREATE DATABASE kb OWNER app`))
+	address, err := url.Parse(db.URL("kb"))
+	check(t, err)
+	address.User = url.UserPassword("app", "app")
+
+	// The server keeps its port, so the store is told that it had another address.
+	openElsewhere := func() *Store {
+		s := openAt(t, address.String())
+		claimAs(t, s, Witness{Installation: "test"})
+		beatOnce(t, s)
+
+		before := *s.anchor.server.Load()
+		before.address = "192.0.2.1 5432"
+		s.anchor.server.Store(&before)
+		return s
+	}
+
+	current, ahead := openElsewhere(), openElsewhere()
+	ahead.anchor.acked.Add(1) // for this store, the database is an older copy
+	check(t, db.Restart(ctx, pgtest.Fast))
+	beatUntil(t, current, func(err error) bool { return err == nil || current.Replaced().Err() != nil })
+	if cause := context.Cause(current.Replaced()); cause != nil || !current.Diverged().IsZero() {
+		t.Errorf("after a clean restart: %v, diverged at %v", cause, current.Diverged())
+	}
+	awaitReplaced(t, ahead)
+
+	crashed := openElsewhere()
+	check(t, db.Restart(ctx, pgtest.Immediate))
+	awaitReplaced(t, crashed)
+}

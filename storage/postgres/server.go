@@ -18,6 +18,10 @@ type server struct {
 	timeline int64  // rises with each promotion and point-in-time recovery
 	started  string // start time of the postmaster
 	address  string // as the server sees it; empty on a Unix socket
+
+	// isCleanStart is true if the process found the files of a completed shutdown, and so replayed no WAL. A standby, a
+	// base backup and a snapshot of a running server all start with a replay, as a server does after a crash.
+	isCleanStart bool
 }
 
 // database is equal for physical copies and differs for logical ones.
@@ -31,9 +35,12 @@ func (s server) token() string {
 
 // mayBeRestartOf reports whether s looks like before after a restart, rather than like a promoted
 // standby or a copy.
+//
+// A pod comes back with another address. So does a snapshot or a replicated disk, which may lack the writes after the
+// last heartbeat. Only a clean start tells them apart, because a shutdown comes after all writes.
 func (s server) mayBeRestartOf(before server) bool {
 	return s.database() == before.database() && s.timeline != 0 && s.timeline == before.timeline &&
-		s.address == before.address
+		(s.address == before.address || s.isCleanStart)
 }
 
 // readProcess reads the fields that token needs, and the address.
@@ -45,12 +52,13 @@ func readProcess(ctx context.Context, c *pgx.Conn) (s server, err error) {
 	return s, err
 }
 
-// readHistory adds the system identifier and the timeline.
+// readHistory adds the system identifier, the timeline, and how the process started.
 func (s *server) readHistory(ctx context.Context, c *pgx.Conn) error {
 	var walFile string
-	for query, to := range map[string]*string{
+	for query, to := range map[string]any{
 		`SELECT system_identifier::text FROM pg_control_system()`: &s.system,
 		`SELECT pg_walfile_name(pg_current_wal_lsn())`:            &walFile,
+		`SELECT pg_last_wal_replay_lsn() IS NULL`:                 &s.isCleanStart,
 	} {
 		err := c.QueryRow(ctx, query, pgx.QueryExecModeExec).Scan(to)
 		if err != nil && !isWithheld(err) {
