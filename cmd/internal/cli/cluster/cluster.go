@@ -58,10 +58,13 @@ func newNodesCmd(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
 		Short: "List nodes with their state, load and health",
-		Long: `Lists the cluster's members, and nodes known only through gossip (ABSENT). LEASE is the time since
-the node last renewed its lease. LOAD is 0 when idle, 1 at full utilization, and above 1 when work
-is queuing. GRAINS counts the active virtual actors: tenants and knowledge bases in memory. --json
-adds versions, all addresses and process start times.`,
+		Long: `Lists the cluster's nodes. Only hosts own partitions: a running gateway without that role is ROUTING,
+and a host that has not joined is ABSENT. LEASE is the time since the node last renewed its lease.
+LOAD is 0 when idle, 1 at full utilization, and above 1 when work is queuing. GRAINS counts the
+active virtual actors: tenants and knowledge bases in memory.
+
+--json adds versions, all addresses and process start times. Its state is that in the membership
+view, where gateways and workers are NODE_STATE_ABSENT.`,
 		Example: `  granary cluster nodes
   granary cluster nodes --json | jq -r '.nodes[] | select(.healthy | not) | .name'`,
 		Args: cobra.NoArgs,
@@ -106,9 +109,17 @@ func printNodes(o *output.Printer, nodes []*granaryv1.Node) {
 	)
 }
 
-// stateCell shows a node's state in the view. A worker has none, and is not missing anything.
+// stateCell shows a node's state in the view. Only hosts are members, so a worker or a gateway is not missing from it.
 func stateCell(n *granaryv1.Node) output.Cell {
-	if slices.Equal(n.GetRoles(), []string{"worker"}) {
+	roles := n.GetRoles()
+	isOnlyGateway := slices.Contains(roles, "gateway") && !slices.Contains(roles, "host")
+
+	switch {
+	case slices.Equal(roles, []string{"worker"}):
+		return output.Cell{Text: "-"}
+	case isOnlyGateway && n.GetPartitions() == 0 && n.GetGossip() == granaryv1.GossipState_GOSSIP_STATE_ALIVE:
+		return output.Cell{Text: "ROUTING", Style: output.Green}
+	case isOnlyGateway && n.GetState() == granaryv1.NodeState_NODE_STATE_ABSENT:
 		return output.Cell{Text: "-"}
 	}
 	return output.Cell{Text: output.Enum(n.GetState()), Style: nodeStateStyle(n.GetState())}
