@@ -258,7 +258,7 @@ func (s *membership) problems() []string {
 // phase returns the node's membership state.
 func (s *membership) phase() string {
 	switch now := s.node.snapshot.Load(); {
-	case s.cfg.Routes:
+	case s.cfg.Routes, s.standsBy.Load():
 		return "routing"
 	case s.incarnation.Load() == nil:
 		return "over"

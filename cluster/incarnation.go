@@ -36,6 +36,9 @@ type incarnation struct {
 	reported protocol.Pending
 	waits    []relocation
 	logged   time.Time // when a refused join was last logged
+
+	outdoneSince time.Time // since when another member has the model that this node lacks
+	yields       bool      // it is leaving for that reason
 }
 
 // relocation is a caller that waits for a tenant to be placed.
@@ -47,6 +50,9 @@ type relocation struct {
 // errNotMember means that the incarnation ended before it received a posted input.
 var errNotMember = errors.New("cluster: the node is not currently a member")
 
+// errYielded means that the incarnation has left gracefully, and that the next one should stand by.
+var errYielded = errors.New("cluster: the node has yielded to hosts that have the embedding model")
+
 // runIncarnation runs one incarnation and returns why it ended, or nil after a graceful leave.
 func (s *membership) runIncarnation() error {
 	l, err := s.startIncarnation()
@@ -54,16 +60,30 @@ func (s *membership) runIncarnation() error {
 		s.ready(err)
 		return err
 	}
-	s.incarnation.Store(l)
 	defer s.endIncarnation(l)
+
+	if l.mustStandBy() {
+		if !l.standBy() {
+			return s.ctx.Err()
+		}
+		s.preloads.beforeJoin()
+	}
+
+	s.log.Info("joining the cluster", slog.String("id", l.id.String()))
+	s.incarnation.Store(l)
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
+	modelChecks := time.NewTicker(s.cfg.Timing.RenewEvery)
+	defer modelChecks.Stop()
+
 	drain := s.drain
 	l.step(protocol.Tick{})
 	for !l.over {
 		select {
 		case <-t.C:
 			l.step(protocol.Tick{})
+		case <-modelChecks.C:
+			l.yieldToModelHolders()
 		case in := <-l.inputs:
 			l.step(in)
 		case r := <-l.signals:
@@ -80,6 +100,10 @@ func (s *membership) runIncarnation() error {
 			l.over, l.why = true, s.ctx.Err()
 		}
 		l.reportHandoffs()
+	}
+
+	if wasDrained := drain == nil; l.why == nil && l.yields && !wasDrained {
+		return errYielded
 	}
 	return l.why
 }
@@ -104,9 +128,11 @@ func (s *membership) newID() protocol.NodeID {
 // startIncarnation creates an incarnation that owns nothing yet.
 func (s *membership) startIncarnation() (*incarnation, error) {
 	id := s.newID()
-	if s.cfg.Boot != "" && s.evictions.Load() == 0 {
+	if s.cfg.Boot != "" && !s.hasRun {
 		id.Boot = s.cfg.Boot
 	}
+	s.hasRun = true
+
 	m, err := protocol.NewNode(protocol.NodeConfig{
 		Self:        id,
 		Addr:        s.addr,
@@ -120,7 +146,6 @@ func (s *membership) startIncarnation() (*incarnation, error) {
 	l := &incarnation{s: s, id: id, m: m, inputs: make(chan protocol.Input, 64), signals: make(chan relocation)}
 	l.ctx, l.end = context.WithCancel(s.ctx)
 	l.gossip = s.startGossip(id)
-	s.log.Info("joining the cluster", slog.String("id", id.String()))
 	return l, nil
 }
 

@@ -42,6 +42,8 @@ type membership struct {
 	relayed           atomic.Int64 // calls relayed between other nodes
 
 	abandoned atomic.Bool // a successor will take this node's place, see Abandon
+	standsBy  atomic.Bool // the node waits for its model before it joins
+	hasRun    bool        // an incarnation has started; used only by run
 
 	ctx      context.Context // ends with Stop
 	stop     context.CancelFunc
@@ -166,7 +168,8 @@ func (s *membership) close(ctx context.Context) error {
 	return err
 }
 
-// run runs incarnations in sequence. An eviction starts a new one; after a graceful leave the node only routes.
+// run runs incarnations in sequence. An eviction starts a new one, and so does yielding to hosts that have the
+// model. After any other graceful leave the node only routes.
 func (s *membership) run() {
 	defer close(s.done)
 	if !s.cfg.Routes {
@@ -177,7 +180,7 @@ func (s *membership) run() {
 		if why == nil {
 			break
 		}
-		if s.ctx.Err() == nil {
+		if s.ctx.Err() == nil && !errors.Is(why, errYielded) {
 			s.evictions.Add(1)
 			s.log.Warn("this node was evicted from the cluster; rejoining with a new id", slog.Any("error", why))
 		}
@@ -243,8 +246,8 @@ func (s *membership) route() {
 	}
 }
 
-// refreshView reads the view, and publishes it if it is new or first is set.
-func (s *membership) refreshView(id protocol.NodeID, first bool) {
+// refreshView reads the view, and publishes it if it is new or first is set. It reports whether the store answered.
+func (s *membership) refreshView(id protocol.NodeID, first bool) (isStoreUp bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.CallTimeout)
 	defer cancel()
 	v, err := s.cfg.Store.View(ctx)
@@ -252,23 +255,24 @@ func (s *membership) refreshView(id protocol.NodeID, first bool) {
 		if !errors.Is(err, context.Canceled) {
 			s.log.Warn("failed to read the cluster view", slog.Any("error", err))
 		}
-		return
+		return false
 	}
 	if v.Version < 1 || !first && v.Version <= s.node.snapshot.Load().view.Version {
-		return
+		return true
 	}
 	if v.Fingerprint != s.fingerprint {
 		s.ready(fmt.Errorf("cluster: %w: this node %q, cluster %q",
 			protocol.ErrFingerprint, s.fingerprint, v.Fingerprint))
-		return
+		return true
 	}
 	place, err := protocol.NewPlacement(v, s.tables)
 	if err != nil {
 		s.log.Error("failed to compute placement for the cluster view",
 			slog.Int64("view", v.Version), slog.Any("error", err))
-		return
+		return true
 	}
 	s.publish(&snapshot{view: v, place: place, self: id, id: id.String()})
 	s.cfg.Changed()
 	s.ready(nil)
+	return true
 }

@@ -76,6 +76,9 @@ type Shared struct {
 	Usage func() map[Identity]Usage
 	// HasModel tells other nodes whether this one runs its downloaded embedding model. It may be nil.
 	HasModel func() bool
+	// LacksModel reports whether the node should run such a model, and does not. It then owns no partitions while a
+	// member has the model. It may be nil.
+	LacksModel func() bool
 	// MemoryLimit is the bytes that the working sets of all grains should fit into; 0: no limit.
 	MemoryLimit int64
 	// MayMoveGrains reports whether all nodes know overrides for single grains. Otherwise, or if it is nil, load
@@ -85,7 +88,7 @@ type Shared struct {
 	Changed func()
 	// TenantKind is the kind of the per-tenant singleton grain.
 	TenantKind string
-	// Settle is how long relocations pause after a view change: 30 s.
+	// Settle is how long relocations pause after a view change, and a member without its model stays: 30 s.
 	Settle time.Duration
 	// CoolDown is the minimum stay of a relocated tenant: 2 min.
 	CoolDown time.Duration
@@ -129,6 +132,9 @@ func (s *Shared) complete(name string, kinds map[string]*Kind) error {
 	}
 	if s.Problems == nil {
 		s.Problems = func() []string { return nil }
+	}
+	if s.LacksModel == nil {
+		s.LacksModel = func() bool { return false }
 	}
 	if s.Describe == nil {
 		s.Describe = func(*nodev1.NodeDescription) {}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,6 +65,9 @@ func (s *Service) assessHealth(ctx context.Context, peers []*peer) *v1.ClusterHe
 		if p.State == v1.NodeState_NODE_STATE_JOINING || p.State == v1.NodeState_NODE_STATE_LIVE ||
 			p.State == v1.NodeState_NODE_STATE_DRAINING {
 			h.addMember(p, s.cfg.Lease)
+		} else if p.isUnhealthyHost() {
+			// A host that waits for its model is no member, but the cluster lacks its capacity.
+			h.add(operator.HealthSick, degraded, p.name, 0, "Node %s: %s.", p.name, strings.Join(p.Problems, "; "))
 		}
 	}
 	if h.ActiveMembers == 0 {
@@ -73,6 +77,11 @@ func (s *Service) assessHealth(ctx context.Context, peers []*peer) *v1.ClusterHe
 		h.add(operator.HealthMoving, degraded, "", 0, "Partitions are rebalancing (round %d).", v.Round)
 	}
 	return h.ClusterHealth
+}
+
+// isUnhealthyHost reports whether the node is a host that responds, and reports problems.
+func (p *peer) isUnhealthyHost() bool {
+	return slices.Contains(p.Roles, RoleHost) && len(p.Problems) > 0 && !p.isUnreachable()
 }
 
 func (h healthReport) addMember(p *peer, lease time.Duration) {

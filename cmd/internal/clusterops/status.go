@@ -74,6 +74,9 @@ func (s *Service) FailingGrains() (ids []string, stuck bool) {
 
 // modelProblems describes the models that knowledge bases have needed on this node, and that it lacks.
 func (s *Service) modelProblems() (out []string) {
+	if s.cfg.Cluster.StandsBy() {
+		out = append(out, "takes no partitions until it has the embedding model that another host has")
+	}
 	for _, id := range s.cfg.Grains.MissingModels() {
 		out = append(out, "lacks the embedding model "+id)
 	}

@@ -76,6 +76,9 @@ func (l *Loader) Open() (*models.LocalConfig, error) {
 // HasWanted reports whether the node runs the wanted model.
 func (l *Loader) HasWanted() bool { return l.isLoaded.Load() }
 
+// LacksWanted reports whether a model is wanted that the node does not run.
+func (l *Loader) LacksWanted() bool { return l.Wanted != "" && !l.HasWanted() }
+
 func (l *Loader) markLoaded(wanted *embed.Local) {
 	l.isLoaded.Store(true)
 	l.isPending.Store(false)

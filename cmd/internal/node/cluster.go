@@ -67,6 +67,7 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 		Table:         n.cfg.Doubles.Table,
 	}
 	out.HasModel = n.localModels.HasWanted
+	out.LacksModel = n.localModels.LacksWanted
 	out.Usage = n.grainUsage
 	out.MemoryLimit = n.grains.Stats().Indexes.Limit
 	out.MayMoveGrains = func() bool { return n.allows(kb.FeatureKnowledgeBaseMoves) }

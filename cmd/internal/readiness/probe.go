@@ -45,7 +45,7 @@ func (p *Probe) Ready() error {
 	if err := p.checkModel(); err != nil {
 		return err
 	}
-	if !p.isHost.Load() {
+	if !p.isHost.Load() || c.StandsBy() {
 		return nil // it has neither partitions nor a lease
 	}
 
