@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const maxDays = 3650
+const (
+	defaultDays = 365
+	maxDays     = 3650
+)
 
 var (
 	nodeNames = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
@@ -75,7 +78,7 @@ key usages clientAuth and serverAuth.`,
 	f.StringVar(&r.dir, "out", "", "output directory (required)")
 	f.StringSliceVar(&r.nodes, "nodes", []string{"n1", "n2", "n3"}, "node names")
 	f.StringSliceVar(&r.hosts, "host", nil, "additional host name or IP address for every certificate (repeatable)")
-	f.IntVar(&days, "days", 365, "validity period in days")
+	f.IntVar(&days, "days", defaultDays, "validity period in days")
 	f.BoolVar(&r.force, "force", false, "regenerate and overwrite all files")
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/setup/kubernetes"
 	"granary.dev/granary/gateway/rpc"
 )
 
@@ -72,6 +73,7 @@ existing file unless a flag overrides them.`,
 		"default tier of tenants: starter, professional, enterprise (default), or unlimited")
 	f.BoolVar(&o.allowLoopback, "allow-loopback", false,
 		"let tenants' websites, connectors, webhooks and LLMs reach any port of this machine")
+	cmd.AddCommand(kubernetes.Command())
 	return cmd
 }
 
