@@ -1,5 +1,6 @@
 # Builds an image equivalent to that of `make release`:
-#   docker build --file deploy/Dockerfile --tag granary .
+#   docker build --file deploy/Dockerfile --tag granary --tag granary:0.8.0 .
+# In a clone, Compose uses the first tag, and the chart the second, which is its appVersion.
 FROM --platform=$BUILDPLATFORM golang:1.27.3 AS build
 ARG TARGETOS TARGETARCH BUILDARCH
 WORKDIR /source
