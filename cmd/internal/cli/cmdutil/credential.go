@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"net/url"
@@ -115,7 +116,7 @@ func (a *App) Logins() (login.Logins, error) {
 // findToken looks up the token for a server. A missing token is not an error: the server rejects the request.
 func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	if path := a.Flags.TokenFile; path != "" {
-		t, err := ReadToken(path)
+		t, err := a.readTokenFile(path)
 		if err != nil {
 			return Token{}, &Failure{Message: "cannot read the token: " + err.Error(), Cause: err}
 		}
@@ -153,6 +154,24 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	default:
 		return Token{}, &Failure{Message: "cannot read the token: " + err.Error(), Cause: err}
 	}
+}
+
+// readTokenFile is [ReadToken] for --token-file. It reads /dev/stdin without opening it, which fails if it is a socket
+// or another user's pipe, as some container runtimes provide.
+func (a *App) readTokenFile(path string) (login.Token, error) {
+	if path != "/dev/stdin" {
+		return ReadToken(path)
+	}
+
+	raw, err := io.ReadAll(a.Env.Stdin)
+	if err != nil {
+		return "", err
+	}
+	t, err := OneToken(string(raw))
+	if err != nil {
+		return "", fmt.Errorf("standard input %w; kubectl exec and docker exec pass it on only with -i", err)
+	}
+	return t, nil
 }
 
 func isLoopback(server *url.URL) bool {
