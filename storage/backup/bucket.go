@@ -188,16 +188,17 @@ func abortUploads(ctx context.Context, client *s3.Client, prefix string) error {
 	return nil
 }
 
-func (b Bucket) names(ctx context.Context, prefix string) (names []string, err error) {
-	err = b.retrying().List(ctx, prefix, func(page []s3.Object) error {
+func (b Bucket) sizes(ctx context.Context, prefix string) (map[string]int64, error) {
+	sizes := make(map[string]int64)
+	err := b.retrying().List(ctx, prefix, func(page []s3.Object) error {
 		for _, o := range page {
 			if !strings.Contains(strings.TrimPrefix(o.Key, prefix), "/") {
-				names = append(names, o.Key)
+				sizes[o.Key] = o.Size
 			}
 		}
 		return nil
 	})
-	return names, err
+	return sizes, err
 }
 
 func (b Bucket) discardUploads(ctx context.Context, prefix string, before time.Time) error {

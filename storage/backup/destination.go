@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -24,8 +26,8 @@ type Destination interface {
 	// discardInterrupted deletes the incomplete backups of this owner. The caller holds the [Lock].
 	discardInterrupted(ctx context.Context) error
 
-	// names lists the files that start with prefix, of any store. It looks only in the folder that prefix names.
-	names(ctx context.Context, prefix string) ([]string, error)
+	// sizes lists the files that start with prefix, of any store. It looks only in the folder that prefix names.
+	sizes(ctx context.Context, prefix string) (map[string]int64, error)
 	// discardUploads deletes what is left of the files with a prefix that were begun before a time, and never committed.
 	discardUploads(ctx context.Context, prefix string, before time.Time) error
 
@@ -40,6 +42,12 @@ type Destination interface {
 	checkAvailable(ctx context.Context, name string, file dataFile) error
 	create(ctx context.Context, name string) (pendingFile, error)
 	remove(ctx context.Context, name string) error
+}
+
+// listNames returns the sorted names of what [Destination.sizes] lists.
+func listNames(ctx context.Context, in Destination, prefix string) ([]string, error) {
+	sizes, err := in.sizes(ctx, prefix)
+	return slices.Sorted(maps.Keys(sizes)), err
 }
 
 // File is a complete backup in a [Destination].

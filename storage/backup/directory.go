@@ -129,24 +129,32 @@ func (d Directory) discardInterrupted(context.Context) error {
 	})
 }
 
-func (d Directory) names(_ context.Context, prefix string) (names []string, err error) {
+func (d Directory) sizes(_ context.Context, prefix string) (map[string]int64, error) {
 	folder, _ := filepath.Split(prefix)
 	entries, err := os.ReadDir(filepath.Join(d.Path, folder))
 	if folder != "" && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 
+	sizes := make(map[string]int64)
 	for _, e := range entries {
+		name := folder + e.Name()
 		isFile := e.Type().IsRegular() || e.Type() == fs.ModeSymlink
-		if name := folder + e.Name(); isFile && strings.HasPrefix(name, prefix) {
-			names = append(names, name)
+		if !isFile || !strings.HasPrefix(name, prefix) {
+			continue
+		}
+
+		// A broken link is listed too, so that whoever needs the file reports it.
+		sizes[name] = 0
+		if info, err := os.Stat(filepath.Join(d.Path, name)); err == nil {
+			sizes[name] = info.Size()
 		}
 	}
-	return names, err
+	return sizes, err
 }
 
 func (d Directory) discardUploads(ctx context.Context, prefix string, before time.Time) error {
-	names, err := d.names(ctx, "")
+	names, err := listNames(ctx, d, "")
 	for _, name := range names {
 		if !strings.HasPrefix(strings.TrimPrefix(name, hiddenPrefix), prefix) {
 			continue

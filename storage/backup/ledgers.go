@@ -168,7 +168,7 @@ func (l *Ledgers) prune(ctx context.Context, earlier []ledgerFile) error {
 func (l *Ledgers) list(ctx context.Context) ([]ledgerFile, error) {
 	var files []ledgerFile
 	for _, prefix := range l.knownPrefixes() {
-		names, err := l.Schedule.Directory.names(ctx, prefix)
+		names, err := listNames(ctx, l.Schedule.Directory, prefix)
 		if err != nil {
 			return nil, err
 		}

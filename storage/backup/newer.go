@@ -24,13 +24,13 @@ type Successor struct {
 
 // FindSuccessors returns the ledgers and backups in a folder that were created after a time, newest first.
 func FindSuccessors(ctx context.Context, in Destination, storeID string, after time.Time) ([]Successor, error) {
-	names, err := in.names(ctx, "")
+	names, err := listNames(ctx, in, "")
 	if err != nil {
 		return nil, err
 	}
 
 	// The files beside the backup are of use even if the subfolder cannot be read.
-	inSubfolder, subfolderErr := in.names(ctx, ledgerSubfolder)
+	inSubfolder, subfolderErr := listNames(ctx, in, ledgerSubfolder)
 	names = append(names, inSubfolder...)
 
 	var found []Successor
