@@ -56,9 +56,11 @@ func command(env cmdutil.Env) *cobra.Command {
 		certs.Command(),
 		masterkey.Command(),
 		model.Command(env),
+		node.IdleCommand(),
 		node.ParseWorkerCommand(),
 		node.CompilePDFModuleCommand(),
 	}
 	env.CheckConfig = node.CheckConfig
+	env.ReadServerConfig = node.ReadServerConfig
 	return cli.Root(env)
 }

@@ -48,7 +48,7 @@ const (
 	defaultKeepDeleted = 7 * 24 * time.Hour
 )
 
-func (c *Completed) checkBucket() error {
+func (c *Completed) defaultBucket() {
 	b := &c.Bucket
 	b.URL = cmp.Or(b.URL, os.Getenv(s3.EnvURL))
 	b.Name = cmp.Or(b.Name, os.Getenv("GRANARY_BUCKET_NAME"))
@@ -58,7 +58,12 @@ func (c *Completed) checkBucket() error {
 	b.Uploads = cmp.Or(b.Uploads, uploadsToBucket)
 	b.MinBytes = cmp.Or(b.MinBytes, bucket.DefaultMinBytes)
 	b.KeepDeleted = cmp.Or(b.KeepDeleted, defaultKeepDeleted)
+}
 
+func (c *Completed) checkBucket() error {
+	c.defaultBucket()
+
+	b := c.Bucket
 	backupBucket, backupPrefix, backsUp := s3.ParseURL(c.Backup.Directory)
 	switch {
 	case b.Uploads != uploadsToBucket && b.Uploads != "database":
@@ -81,16 +86,23 @@ func (c *Completed) checkBucket() error {
 		return nil
 	}
 
+	_, err := c.readKeysAndNewBackupClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
+	return err
+}
+
+// readKeysAndNewBackupClient is [Completed.newBackupClient] for a configuration that has not read that store's key yet.
+func (c *Completed) readKeysAndNewBackupClient(cfg s3.Config) (*s3.Client, error) {
 	var keyErr error
 	if c.hasBackupStore() {
 		if err := c.readBackupKeys(); err != nil {
-			return err
+			return nil, err
 		}
-	} else if b.Name == "" {
+	} else if c.bucketKeys == nil {
 		keyErr = c.readBucketKeys()
 	}
-	_, err := c.newBackupClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
-	return cmp.Or(err, keyErr)
+
+	client, err := c.newBackupClient(cfg)
+	return client, cmp.Or(err, keyErr)
 }
 
 func (c *Completed) readBucketKeys() error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -13,9 +12,13 @@ import (
 
 // PreviewReplay lists what a replay of newer would change after a full restore of older. It needs no server: it loads
 // both into temporary stores, still encrypted, and makes the replay's own dry run. Each function writes an extract whose
-// keys masterKey wraps.
-func PreviewReplay(ctx context.Context, masterKey string, older, newer func(io.Writer) error) ([]string, error) {
-	b := &Backups{StagingDir: os.TempDir(), DefaultTier: settings.TierUnlimited}
+// keys masterKey wraps. The stores are in tempDir.
+func PreviewReplay(
+	ctx context.Context,
+	tempDir, masterKey string,
+	older, newer func(io.Writer) error,
+) ([]string, error) {
+	b := &Backups{StagingDir: tempDir, DefaultTier: settings.TierUnlimited}
 
 	restored, err := b.stageFrom(ctx, masterKey, older)
 	defer restored.discard()

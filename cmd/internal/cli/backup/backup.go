@@ -31,15 +31,17 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 embedded store and PostgreSQL, so a restore also migrates between them. Tenant content stays
 encrypted: keep the master key, and store it apart from the backups.`,
 		Example: `  granary backup create granary.backup
+  granary backup list /mnt/backup
   granary backup verify granary.backup
   granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary`,
 	})
-	cmd.AddCommand(newCreateCmd(a), newRunCmd(a), newVerifyCmd(a), newRestoreCmd(a), newReplayCmd(a))
+	cmd.AddCommand(newCreateCmd(a), newRunCmd(a), newListCmd(a), newVerifyCmd(a), newRestoreCmd(a), newReplayCmd(a))
 	return cmd
 }
 
 func newCreateCmd(a *cmdutil.App) *cobra.Command {
 	req := &granaryv1.StreamBackupRequest{}
+	server := &serverConfig{env: a.Env}
 	cmd := a.WithCredentialFlags(&cobra.Command{
 		Use:   "create FILE",
 		Short: "Back up a running server or cluster",
@@ -54,7 +56,7 @@ checksums match. Use - for standard output. Requires an operator token.` + bucke
 				summary, err = downloadBackup(ctx, s, out, req, to)
 				return backupFailure(err)
 			}
-			file, err := locateBackup(a.Env, args[0])
+			file, err := server.locate(args[0])
 			switch info, statErr := os.Stat(args[0]); {
 			case err != nil:
 			case args[0] == "-" && out.TTY:
@@ -74,6 +76,7 @@ checksums match. Use - for standard output. Requires an operator token.` + bucke
 		}),
 	}, cmdutil.OperatorCredential())
 	cmd.Flags().BoolVar(&req.Ledger, "ledger", false, "write only the journals and receipts, for granary backup replay")
+	server.addFlag(cmd, "the bucket's settings")
 	return cmd
 }
 
@@ -132,18 +135,21 @@ func newVerifyCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "verify FILE",
 		Short: "Check a backup and list what it holds",
 		Long: `Reads the whole backup and checks its checksums. It needs no server. With the master key, it also
-checks that the key fits and that nobody has altered the file deliberately. Use - for standard input.` + bucketHelp,
+checks that the key fits and that nobody has altered the file deliberately. Use - for standard input.` +
+			configHelp + bucketHelp,
 		Example: "  granary backup verify granary.backup\n  granary backup verify granary.backup --master-key-file master.key",
 		Args:    cmdutil.ExactArgs("FILE"),
 	}
 	key := addKeyFlags(cmd)
+	server := &serverConfig{env: a.Env}
+	server.addFlag(cmd, "the backups' folder and the master key")
 	cmd.Flags().BoolVar(&a.Flags.JSON, "json", false, "print the summary as JSON")
 	cmd.RunE = a.RunLocal(func(ctx context.Context, out *output.Printer, args []string) error {
-		keys, err := key.keyring(a.Env)
+		keys, err := key.keyring(server)
 		if err != nil {
 			return backupFailure(err)
 		}
-		file, err := locateBackup(a.Env, args[0])
+		file, err := server.find(args[0])
 		if err != nil {
 			return err
 		}

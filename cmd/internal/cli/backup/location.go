@@ -2,8 +2,10 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -29,7 +31,26 @@ type backupLocation struct {
 	key    string
 }
 
-func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
+// find is [serverConfig.locate] for a backup that exists. A name as "granary backup list" prints it is looked up in
+// backup.directory, unless the working directory has such a file.
+func (s *serverConfig) find(name string) (backupLocation, error) {
+	_, err := os.Lstat(name)
+	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) || !backup.IsListedName(name) {
+		return s.locate(name)
+	}
+
+	cfg, err := s.read()
+	if err != nil {
+		return backupLocation{}, err
+	}
+	if cfg.BackupDirectory != "" {
+		name = strings.TrimSuffix(cfg.BackupDirectory, "/") + "/" + name
+	}
+	return s.locate(name)
+}
+
+// locate checks the path or URL of a backup.
+func (s *serverConfig) locate(name string) (l backupLocation, err error) {
 	bucket, key, inBucket := s3.ParseURL(name)
 	if l.name = name; !inBucket {
 		if err := backup.CheckLocalPath(name); err != nil {
@@ -41,15 +62,9 @@ func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 		return l, cmdutil.Usagef("%s names no object; use s3://BUCKET/KEY", name)
 	}
 
-	variables := backup.OwnVariables()
-	if shared := backup.SharedVariables(); !variables.AreUsed(env.Getenv) && shared.AreUsed(env.Getenv) {
-		variables = shared
-	}
-
 	var prefix string
 	prefix, l.key = path.Split(key)
-	l.bucket, err = variables.NewClient(env.Getenv, s3.Config{Bucket: bucket, Prefix: prefix})
-	if err != nil {
+	if l.bucket, err = s.openBucket(bucket, prefix); err != nil {
 		return l, cmdutil.Usagef("%s: %v", name, err)
 	}
 	return l, nil

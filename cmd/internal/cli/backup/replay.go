@@ -22,15 +22,17 @@ func newReplayCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Repeat a newer backup's erasures and revocations after a full restore",
 		Long: `FILE is a newer backup of the same store, or a ledger, such as the one that the restore has named. The
 command lists what FILE has erased or revoked and the running server has not, and with --yes repeats
-that. Run it before you admit clients. It needs the master key only if the server does not have FILE's.`,
+that. Run it before you admit clients. It needs the master key only if the server does not have FILE's.` +
+			configHelp,
 		Example: "  granary backup replay newest.backup --yes",
 		Args:    cmdutil.ExactArgs("FILE"),
 	}, cmdutil.OperatorCredential())
-	o := &restoreOptions{key: addKeyFlags(cmd)}
+	o := &restoreOptions{key: addKeyFlags(cmd), server: &serverConfig{env: a.Env}}
+	o.server.addFlag(cmd, "the backups' folder and the master key")
 	yes := cmd.Flags().BoolP("yes", "y", false, "erase and revoke the items; otherwise they are only listed")
 	cmd.Flags().StringArrayVar(&o.bringBack, "bring-back", nil, "leave this `item` as it was restored; repeatable")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		if err := o.open(a.Env, args[0]); err != nil {
+		if err := o.open(args[0]); err != nil {
 			return err
 		}
 		return backupFailure(replay(ctx, s, out, o, !*yes))

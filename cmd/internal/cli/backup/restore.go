@@ -24,6 +24,7 @@ import (
 type keyFlags struct {
 	file, kmsURI, kmsHelper string
 	text                    sealed.Secret // the key itself, set by keyring
+	isConfigured bool // the key is that of the server's configuration
 }
 
 func addKeyFlags(cmd *cobra.Command) *keyFlags {
@@ -37,8 +38,21 @@ func addKeyFlags(cmd *cobra.Command) *keyFlags {
 }
 
 // keyring returns nil if no key is given.
-func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err error) {
-	switch k.text = sealed.Secret(env.Getenv("GRANARY_MASTER_KEY")); {
+func (k *keyFlags) keyring(server *serverConfig) (keys *sealed.BackupKeyring, err error) {
+	k.text = sealed.Secret(server.env.Getenv("GRANARY_MASTER_KEY"))
+
+	source := "--master-key-file"
+	if k.file == "" && k.kmsURI == "" && len(k.text) == 0 {
+		cfg, err := server.read()
+		if err != nil {
+			return nil, err
+		}
+		k.file, k.kmsURI, k.kmsHelper = cfg.MasterKeyFile, cfg.KMSURI, cmp.Or(k.kmsHelper, cfg.KMSHelper)
+		k.isConfigured = true
+		source = "read the master key of " + server.path()
+	}
+
+	switch {
 	case k.file != "" && k.kmsURI != "":
 		return nil, cmdutil.Usagef("--master-key-file and --kms-uri are mutually exclusive")
 	case k.kmsURI != "":
@@ -48,7 +62,7 @@ func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err err
 		}, nil
 	case k.file != "":
 		if k.text, err = os.ReadFile(k.file); err != nil {
-			return nil, fmt.Errorf("--master-key-file: %w", err)
+			return nil, fmt.Errorf("%s: %w", source, err)
 		}
 	case len(k.text) == 0:
 		return nil, nil
@@ -60,6 +74,7 @@ func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err err
 
 // restoreOptions are the arguments of granary backup restore.
 type restoreOptions struct {
+	server         *serverConfig
 	file           backupLocation
 	key            *keyFlags
 	keys           *sealed.BackupKeyring // nil if no key is given
@@ -88,14 +103,17 @@ overwritten: if the name is in use, choose another with --as.
 
 A running server keeps erased and revoked what it has erased and revoked since the backup, and the
 restore lists it. A full restore undoes these changes. It lists them from the newest ledger or
-backup in FILE's folder, and you decide whether to repeat them with "granary backup replay".` + bucketHelp,
+backup in FILE's folder, and you decide whether to repeat them with "granary backup replay".` + configHelp + `
+Without --data, --store, --tenant and --kb, the target is that server's database or data directory.` + bucketHelp,
 		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
   granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
+  granary backup restore granary-5e0c91d2-20270104T060000Z.backup --config /etc/granary/granary.yaml
   granary backup restore granary.backup --tenant acme
   granary backup restore granary.backup --tenant acme --kb handbook --as handbook-monday`,
 		Args: cmdutil.ExactArgs("FILE"),
 	}, cmdutil.OperatorCredential())
-	o := &restoreOptions{key: addKeyFlags(cmd)}
+	o := &restoreOptions{key: addKeyFlags(cmd), server: &serverConfig{env: a.Env}}
+	o.server.addFlag(cmd, "the backups' folder, the master key and the store")
 	f := cmd.Flags()
 	f.StringVar(&o.store, "store", "", "URL of the empty PostgreSQL database to restore into (default: $GRANARY_STORE)")
 	f.StringVar(&o.storeFile, "store-file", "",
@@ -114,7 +132,7 @@ backup in FILE's folder, and you decide whether to repeat them with "granary bac
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := o.open(a.Env, args[0]); err != nil {
+		if err := o.open(args[0]); err != nil {
 			return err
 		}
 		if data.Changed {
@@ -139,15 +157,41 @@ backup in FILE's folder, and you decide whether to repeat them with "granary bac
 }
 
 // open locates the backup and reads the master key.
-func (o *restoreOptions) open(env cmdutil.Env, name string) (err error) {
-	if o.file, err = locateBackup(env, name); err != nil {
+func (o *restoreOptions) open(name string) (err error) {
+	if o.file, err = o.server.find(name); err != nil {
 		return err
 	}
-	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Stat(o.file.name); name == "-" || err == nil && !info.Mode().IsRegular() {
 		return cmdutil.Usagef("FILE must be a regular file, because it is read twice")
 	}
-	o.keys, err = o.key.keyring(env)
+	o.keys, err = o.key.keyring(o.server)
 	return backupFailure(err)
+}
+
+// defaultTarget chooses the store of the server's configuration, unless a flag or a variable names a target.
+func (o *restoreOptions) defaultTarget(out *output.Printer) error {
+	if o.data != "" || o.store != "" || o.storeFile != "" || o.dryRun {
+		return nil
+	}
+	cfg, err := o.server.read()
+	if err != nil {
+		return err
+	}
+
+	inVariable := o.server.env.Getenv("GRANARY_STORE")+o.server.env.Getenv("GRANARY_STORE_FILE") != ""
+	inFile := cfg.Store != "" || cfg.StoreFile != ""
+	switch {
+	case inVariable && inFile:
+		// A drill names another database this way, which must not get the password of the configured one.
+		out.Notef("the target is the database in GRANARY_STORE or GRANARY_STORE_FILE, not that of %s", o.server.path())
+	case inVariable, inFile:
+		o.store, o.storeFile = cfg.Store, cfg.StoreFile
+		o.passwordFile = cmp.Or(o.passwordFile, cfg.StorePasswordFile)
+	case cfg.Data != "":
+		o.data = cfg.Data
+		out.Notef("%s names no database, so the target is its data directory, %s", o.server.path(), o.data)
+	}
+	return nil
 }
 
 // readStore finds the database's URL and password, with the same precedence as the server.
@@ -200,6 +244,9 @@ func (o *restoreOptions) checkForFullRestore() error {
 
 // restoreAll restores into an empty store.
 func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *restoreOptions) error {
+	if err := o.defaultTarget(out); err != nil {
+		return err
+	}
 	database, err := o.readStore(a.Env)
 	if err == nil {
 		err = o.checkForFullRestore()
@@ -226,7 +273,7 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	}
 
 	// The comparison comes first, so that the store never exists without its result.
-	revived, err := o.compare(ctx, a.Env, comparer{out, o.file, summary, o.keys})
+	revived, err := o.compare(ctx, comparer{out, o.file, summary, o.keys, o.server.tempDir(o.data)})
 	if err != nil {
 		return err
 	}
@@ -251,7 +298,7 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 }
 
 // compare finds what the restore brings back. It fails only if the operator has named a ledger that cannot be used.
-func (o *restoreOptions) compare(ctx context.Context, env cmdutil.Env, c comparer) (comparison, error) {
+func (o *restoreOptions) compare(ctx context.Context, c comparer) (comparison, error) {
 	switch o.ledger {
 	case "":
 		return c.withNewest(ctx), ctx.Err()
@@ -259,7 +306,7 @@ func (o *restoreOptions) compare(ctx context.Context, env cmdutil.Env, c compare
 		return comparison{}, nil
 	}
 
-	file, err := locateBackup(env, o.ledger)
+	file, err := o.server.find(o.ledger)
 	if err != nil {
 		return comparison{}, err
 	}
@@ -285,15 +332,15 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	var err error
 	keyFile := filepath.Join(o.data, "master-key")
 	switch _, statErr := os.Stat(keyFile); {
-	case o.key.kmsURI != "":
+	case o.key.kmsURI != "" && !o.key.isConfigured:
 		out.Notef("start the server with encryption.kms_uri set to the same KMS key")
-	case o.data != "" && summary.KeyInDataDirectory && errors.Is(statErr, fs.ErrNotExist):
+	case o.data != "" && summary.KeyInDataDirectory && len(o.key.text) > 0 && errors.Is(statErr, fs.ErrNotExist):
 		err = backup.WriteFile(keyFile, func(f *os.File) error {
 			_, err := f.Write(o.key.text)
 			return err
 		})
 		out.Notef("the original server kept its master key in its data directory, so the key was copied to %s", keyFile)
-	default:
+	case !o.key.isConfigured:
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
 

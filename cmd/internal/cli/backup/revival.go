@@ -47,6 +47,7 @@ type comparer struct {
 	file    backupLocation
 	summary *backup.Summary
 	keys    *sealed.BackupKeyring
+	tempDir string
 }
 
 // withNewest compares with the newest usable file of each owner in the backup's folder, since a restored copy does not
@@ -129,7 +130,8 @@ func (c comparer) with(ctx context.Context, file backupLocation) (comparison, er
 		}
 	}
 
-	items, err := storeops.PreviewReplay(ctx, key, extract(c.file, c.summary, c.keys), extract(file, newer, keys))
+	writeOlder, writeNewer := extract(c.file, c.summary, c.keys), extract(file, newer, keys)
+	items, err := storeops.PreviewReplay(ctx, c.tempDir, key, writeOlder, writeNewer)
 	return comparison{comparedFile: comparedFile{file.absolute(), newer.Created}, Items: items}, err
 }
 

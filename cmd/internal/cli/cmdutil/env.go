@@ -54,6 +54,8 @@ type Env struct {
 	// CheckConfig checks a server's configuration file, and returns the files of its support bundle by name.
 	// data and dev are as the flags of "granary serve".
 	CheckConfig func(ctx context.Context, file, data string, dev bool) ([]*granaryv1.Finding, map[string][]byte)
+	// ReadServerConfig reads what the backup commands need from a server's configuration file.
+	ReadServerConfig func(file string) (ServerConfig, error)
 
 	CompletionTimeout time.Duration // overrides the default, for tests
 }
