@@ -46,6 +46,9 @@ type Options struct {
 
 // Open loads the model in a folder. The caller closes it.
 func Open(dir string, o Options) (*Model, error) {
+	// Also if the model is compiled already, because the caller may have read the files for their fingerprint.
+	defer evictSources(dir)
+
 	if m, err := openCompiled(o); err == nil {
 		return m, nil
 	}
