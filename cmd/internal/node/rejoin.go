@@ -81,8 +81,10 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 			continue
 		}
 
+		err = explainDataAccess(ports.Explain(err, cfg.addressByFlag()), cfg.Data)
+
 		// The parts that did start must stop even if ctx has ended.
-		err = errors.Join(ports.Explain(err, cfg.addressByFlag()), n.Stop(context.WithoutCancel(ctx)))
+		err = errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
 
 		isFirstStart := from.handover == nil
 		if isFirstStart || ctx.Err() != nil {
