@@ -7,7 +7,7 @@ COPY . .
 ENV CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH
 RUN go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary ./cmd/granary
 RUN cd cmd/granary-kms && go build -trimpath -tags grpcnotrace -ldflags="-s -w" -o /out/bin/granary-kms .
-RUN mkdir /out/data /out/lib
+RUN mkdir /out/data /out/lib /out/config && install --mode 644 deploy/image/granary.yaml /out/config/
 # The compiled PDF module saves each new container up to 15 CPU seconds. It cannot be cross-compiled.
 RUN if [ "$TARGETARCH" = "$BUILDARCH" ]; then /out/bin/granary compile-pdf-module /out/lib/pdf && chmod -R a+rX /out/lib; fi
 
@@ -16,9 +16,11 @@ FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/bin/ /usr/bin/
 COPY --from=build /out/lib/ /usr/lib/granary/
 COPY LICENSE NOTICE /usr/share/doc/granary/
-COPY deploy/image/granary.yaml /etc/granary/granary.yaml
+# A new volume at /etc/granary inherits this owner, which lets "granary init" write there.
+COPY --from=build --chown=65532:65532 /out/config /etc/granary
 COPY --from=build --chown=65532:65532 /out/data /var/lib/granary
 VOLUME /var/lib/granary
+ENV GRANARY_IN_IMAGE=1
 ENV GRANARY_MODELS_DIR=/var/lib/granary/models
 # API, metrics, gossip, inter-node RPC
 EXPOSE 8080 9464 7946/tcp 7946/udp 7947

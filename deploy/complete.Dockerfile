@@ -11,10 +11,10 @@ RUN apt-get update \
 	&& apt-get install --yes --no-install-recommends ca-certificates tzdata ffmpeg tesseract-ocr \
 		$(printf 'tesseract-ocr-%s ' $OCR_LANGUAGES) \
 	&& rm -rf /var/lib/apt/lists/* \
-	&& install --directory --owner 65532 --group 65532 /var/lib/granary
+	&& install --directory --owner 65532 --group 65532 /var/lib/granary /etc/granary
 COPY --from=granary /usr/bin/granary /usr/bin/granary-kms /usr/bin/
 COPY --from=granary /usr/share/doc/granary/ /usr/share/doc/granary/
-COPY --from=granary /etc/granary/ /etc/granary/
+COPY --from=granary --chown=65532:65532 /etc/granary/ /etc/granary/
 # The small image lacks the compiled PDF module if it was built on another architecture.
 RUN granary compile-pdf-module /usr/lib/granary/pdf && chmod -R a+rX /usr/lib/granary
 
@@ -30,6 +30,7 @@ RUN granary model pull \
 ENV HF_HUB_OFFLINE=1
 
 VOLUME /var/lib/granary
+ENV GRANARY_IN_IMAGE=1
 EXPOSE 8080 9464 7946/tcp 7946/udp 7947
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/granary"]

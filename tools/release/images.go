@@ -26,7 +26,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the uid that containers run as, and the owner of the data folder.
+// user is the uid that containers run as, and the owner of the folders of data and configuration.
 const user = 65532
 
 // kind describes one container image.
@@ -41,7 +41,7 @@ func (r *release) kinds() []kind {
 		{"granary", "Knowledge-base server", v1.Config{
 			Entrypoint: []string{"/usr/bin/granary"},
 			Cmd:        []string{"serve", "--config", "/etc/granary/granary.yaml", "--pull-model"},
-			Env:        []string{"GRANARY_MODELS_DIR=/var/lib/granary/models"},
+			Env:        []string{"GRANARY_MODELS_DIR=/var/lib/granary/models", "GRANARY_IN_IMAGE=1"},
 			Volumes:    map[string]struct{}{"/var/lib/granary": {}},
 			ExposedPorts: map[string]struct{}{
 				"8080/tcp": {},
@@ -50,7 +50,7 @@ func (r *release) kinds() []kind {
 				"7946/udp": {},
 				"7947/tcp": {},
 			},
-		}, []file{copiedFile("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)}},
+		}, r.configFiles()},
 		{
 			"granary-autoscaler",
 			"Scales a cluster of Granary on Kubernetes",
@@ -58,6 +58,14 @@ func (r *release) kinds() []kind {
 			nil,
 		},
 	}
+}
+
+// configFiles returns the server's configuration. A new volume at /etc/granary inherits its owner, which lets
+// "granary init" write there.
+func (r *release) configFiles() []file {
+	config := copiedFile("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)
+	config.owner = user
+	return []file{folder("etc/granary", 0o755, user), config}
 }
 
 // images builds the container images: one file per Linux architecture for `docker load`, and one

@@ -35,6 +35,8 @@ prints the link with which the first admin sets a password. The server must be s
 If the data directory is that of a development server, its documents, members, API keys and audit log
 stay. Its master key moves out of the data directory, and its development tokens stop working.
 
+In the container image, /etc/granary must be a volume, because the keys are written there.
+
 You can run the command again. It replaces no key and no password, and keeps the settings of an
 existing file unless a flag overrides them.`,
 		Example: `  granary init --data /var/lib/granary --url https://kb.example.com --proxy 127.0.0.1 --admin ada@example.com

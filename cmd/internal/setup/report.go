@@ -30,7 +30,7 @@ func (r *report) print(out io.Writer) error {
 		strings.Join(r.changes(), "\n"),
 		"Back up these keys now, apart from the data. Without the master key, the data is unreadable:\n\n  " +
 			strings.Join(r.keyFiles(), "\n  "),
-		"Start the server:\n\n  granary serve --config " + r.config,
+		r.start(),
 		r.signIn(),
 	}
 	_, err := fmt.Fprintln(out, strings.Join(paragraphs, "\n\n"))
@@ -76,6 +76,14 @@ func (r *report) changes() []string {
 func (r *report) keyFiles() []string {
 	files := []string{r.settings.Encryption.MasterKeyFile, r.settings.Auth.KeyFile, r.settings.Audit.KeyFile}
 	return slices.DeleteFunc(files, func(path string) bool { return path == "" })
+}
+
+func (r *report) start() string {
+	if runsInImage() {
+		return fmt.Sprintf("Start a container with the same volumes at %s and %s.",
+			r.settings.Data, filepath.Dir(r.config))
+	}
+	return "Start the server:\n\n  granary serve --config " + r.config
 }
 
 func (r *report) signIn() string {

@@ -35,6 +35,9 @@ func run(ctx context.Context, o options, logs io.Writer) (_ *report, err error) 
 	if err := checkDataDirectory(cfg); err != nil {
 		return nil, err
 	}
+	if err := checkKeysOutliveContainer(file.dir()); err != nil {
+		return nil, err
+	}
 
 	done := &report{config: file.path, settings: cfg.Config, hadData: embedded.Exists(cfg.Data)}
 	if err := createKeys(file, cfg.Config); err != nil {
@@ -90,8 +93,9 @@ func checkDataDirectory(cfg node.Completed) error {
 	// This happens with sudo. The server could not read the files that root would create.
 	if info, err := os.Stat(cfg.Data); err == nil && belongsToAnotherUser(info) {
 		return fmt.Errorf(
-			"%s belongs to another user; run this command as that user, who also runs the server",
-			cfg.Data,
+			"%[1]s belongs to another user; run this command as that user, who also runs the server; "+
+				"if the server runs as uid %[2]d, run \"chown -R %[2]d:%[3]d\" on the directory first",
+			cfg.Data, os.Geteuid(), os.Getegid(),
 		)
 	}
 	return nil
