@@ -46,7 +46,7 @@ outside() {
 
 clean_up() {
 	# unshare takes the namespace's first process with it, and the kernel then ends all others.
-	[ -z "$(jobs -r)" ] || kill -KILL "$machine"
+	[ -z "$(jobs -r)" ] || { kill -KILL "$machine" && wait "$machine"; } 2>/dev/null || true
 
 	local cgroup attempts=60
 	for cgroup in "${cgroups[@]}"; do

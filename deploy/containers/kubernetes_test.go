@@ -17,7 +17,7 @@ func newOperator(t *testing.T) operator {
 	r.atEnd(`
 		kubectl get pods --all-namespaces
 		kubectl get events -n granary --field-selector type=Warning | tail -n 20
-		kubectl logs -n granary -l app.kubernetes.io/name=granary --prefix --tail 30 | cut -c 1-400`,
+		kubectl logs -n granary -l app.kubernetes.io/name=granary --prefix --tail 200 | grep -v '"INFO"' | cut -c 1-400`,
 		`kubectl delete namespace granary database --ignore-not-found`)
 
 	r.run("mkdir -p deploy/helm; tar -xzf granary-chart_" + r.current.version + ".tgz -C deploy/helm")
@@ -129,9 +129,9 @@ func TestTheKubernetesGuide_H1_H3_H4_H5_O4(t *testing.T) {
 
 	load.planned("add a PDF and a Word file", o.addOfficeFiles)
 	load.planned("use a mirror of the hub, and add a gateway", func() {
-		hub := o.startHub()
-		mirror := strings.Replace(o.block("kubernetes", "Provide the embedding model", 0), "https://models.example.com", hub, 1)
-		o.configure(mirror + "gateway: {replicas: 2, env: [{name: HF_ENDPOINT, value: '" + hub + "'}]}")
+		mirror := o.block("kubernetes", "Provide the embedding model", 0)
+		mirror = strings.Replace(mirror, "https://models.example.com", o.startHub(), 1)
+		o.configure(strings.Replace(mirror, "gateway: {", "gateway: {replicas: 2, ", 1))
 		o.await("kubectl exec -n granary granary-host-0 -- granary model list | grep granite")
 	})
 	load.planned("delete pods", func() {

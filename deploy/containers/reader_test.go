@@ -175,6 +175,9 @@ func (r *reader) firstSearch(commands string) {
 		r.Errorf("the first search takes %d commands", n)
 	}
 
+	// A person types slowly enough for a port to be forwarded.
+	commands = strings.Replace(commands, "&\n", "& granary ready --wait\n", 1)
+
 	out := r.run(r.current.fill("VERSION", commands))
 	if !regexp.MustCompile(`(?m)^1 .* vacation\.md`).MatchString(out) {
 		r.Fatalf("the first hit is not vacation.md:\n%s", out)
