@@ -59,7 +59,10 @@ func TestBackupsAreListedAndRestoredWithOnlyTheServersConfiguration_O4_H5(t *tes
 
 func testRecovery(t *testing.T, backupSettings string) {
 	data, masterKey := t.TempDir(), filepath.Join(t.TempDir(), "master.key")
-	config := writeTemp(t, fmt.Sprintf("data: %s\nencryption: {master_key_file: %s}\n%s", data, masterKey, backupSettings))
+	config := writeTemp(
+		t,
+		fmt.Sprintf("data: %s\nencryption: {master_key_file: %s}\n%s", data, masterKey, backupSettings),
+	)
 	pod := container{t, map[string]string{"GRANARY_CONFIG": config}}
 	pod.expect("", "", "master-key", "new", masterKey)
 

@@ -67,7 +67,12 @@ func (r request) missingFiles(node string) ([]file, error) {
 // readNodeFiles reads a node's files, and checks that they belong together.
 func readNodeFiles(dir, node string) (NodeFiles, error) {
 	var f NodeFiles
-	contents := map[string]*[]byte{caFile: &f.CA, certFile(node): &f.Cert, keyFile(node): &f.Key, gossipFile: &f.GossipKey}
+	contents := map[string]*[]byte{
+		caFile:         &f.CA,
+		certFile(node): &f.Cert,
+		keyFile(node):  &f.Key,
+		gossipFile:     &f.GossipKey,
+	}
 	remedy := fmt.Sprintf("restore the files from your backup, or remove %s and %s from %s to get a new certificate",
 		certFile(node), keyFile(node), dir)
 

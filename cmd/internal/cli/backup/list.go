@@ -193,10 +193,20 @@ func (l *listing) print(out *output.Printer) {
 			created = e.Created.UTC().Format(time.RFC3339)
 		}
 		rows = append(rows, output.Cells(
-			output.OneLine(e.Name), output.Dash(created), out.Size(e.Bytes), string(e.Kind), output.Dash(e.Installation),
+			output.OneLine(
+				e.Name,
+			),
+			output.Dash(created),
+			out.Size(e.Bytes),
+			string(e.Kind),
+			output.Dash(e.Installation),
 		))
 	}
-	out.List("no backups in "+output.OneLine(l.Location), []string{"NAME", "CREATED", "SIZE", "KIND", "INSTALLATION"}, rows)
+	out.List(
+		"no backups in "+output.OneLine(l.Location),
+		[]string{"NAME", "CREATED", "SIZE", "KIND", "INSTALLATION"},
+		rows,
+	)
 
 	rows = nil
 	for _, in := range l.Installations {
@@ -215,7 +225,10 @@ func (l *listing) print(out *output.Printer) {
 // newestLedgers returns the newest ledger of each installation, and the newest that was written by hand.
 func (l *listing) newestLedgers() (newest []backup.Entry) {
 	for _, e := range l.Ledgers {
-		newest = slices.DeleteFunc(newest, func(older backup.Entry) bool { return older.Installation == e.Installation })
+		newest = slices.DeleteFunc(
+			newest,
+			func(older backup.Entry) bool { return older.Installation == e.Installation },
+		)
 		newest = append(newest, e)
 	}
 	return newest
@@ -228,7 +241,12 @@ func (in *installation) someTenants() string {
 	case n == 0:
 		return "none"
 	case n > maxTenantsShown:
-		return output.OneLine(strings.Join(in.Tenants[:maxTenantsShown], ",")) + fmt.Sprintf(" and %d more", n-maxTenantsShown)
+		return output.OneLine(
+			strings.Join(in.Tenants[:maxTenantsShown], ","),
+		) + fmt.Sprintf(
+			" and %d more",
+			n-maxTenantsShown,
+		)
 	}
 	return output.OneLine(strings.Join(in.Tenants, ","))
 }

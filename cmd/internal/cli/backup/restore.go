@@ -24,7 +24,7 @@ import (
 type keyFlags struct {
 	file, kmsURI, kmsHelper string
 	text                    sealed.Secret // the key itself, set by keyring
-	isConfigured bool // the key is that of the server's configuration
+	isConfigured            bool          // the key is that of the server's configuration
 }
 
 func addKeyFlags(cmd *cobra.Command) *keyFlags {

@@ -96,11 +96,20 @@ func run(o options, stdout, stderr io.Writer) error {
 }
 
 func printNotes(w io.Writer, o options, keys clusterKeys) {
-	_, _ = fmt.Fprintf(w, `Back up the directory %s, apart from the data. Without its %s, the data and its backups are unreadable.
+	_, _ = fmt.Fprintf(
+		w,
+		`Back up the directory %s, apart from the data. Without its %s, the data and its backups are unreadable.
 These tokens are valid for %d days:
   %s (admin of the tenant %s)
   %s
-`, o.keys, masterKeyFile, tokenDays, filepath.Join(o.keys, tokenFile), o.tenant, filepath.Join(o.keys, operatorTokenFile))
+`,
+		o.keys,
+		masterKeyFile,
+		tokenDays,
+		filepath.Join(o.keys, tokenFile),
+		o.tenant,
+		filepath.Join(o.keys, operatorTokenFile),
+	)
 
 	if expires := keys.nodes.Expires; time.Until(expires) < tokenLife {
 		_, _ = fmt.Fprintf(w, "warning: the nodes' certificate is valid only until %s; "+

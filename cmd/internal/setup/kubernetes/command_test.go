@@ -181,7 +181,8 @@ func TestUnusableKeysGiveNoSecrets_H5(t *testing.T) {
 		}
 
 		stdout, _, err := execute(false, "--keys", dir)
-		if err == nil || stdout != "" || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "hunter2") {
+		if err == nil || stdout != "" || !strings.Contains(err.Error(), name) ||
+			strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: printed %d bytes, error %v", name, len(stdout), err)
 		}
 		if readFiles(t, dir)[name] != content {

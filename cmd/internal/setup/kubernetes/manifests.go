@@ -70,7 +70,11 @@ func printManifests(w io.Writer, o options, keys clusterKeys) error {
 
 	// cert-manager uses the same names, so it can take over this Secret.
 	tls := map[string][]byte{"ca.crt": keys.nodes.CA, "tls.crt": keys.nodes.Cert, "tls.key": keys.nodes.Key}
-	manifests = append(manifests, newSecret(keysSecret, o.namespace, keys.byName), newSecret(nodesSecret, o.namespace, tls))
+	manifests = append(
+		manifests,
+		newSecret(keysSecret, o.namespace, keys.byName),
+		newSecret(nodesSecret, o.namespace, tls),
+	)
 
 	var documents [][]byte
 	for _, m := range manifests {
