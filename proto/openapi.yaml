@@ -7447,11 +7447,13 @@ paths:
       tags:
         - BackupService
       operationId: runBackup
-      summary: Writes the next scheduled backup now, into the backup.directory of the node that receives the request, and prunes
+      summary: Writes the next scheduled backup now, into backup.directory, and prunes
       description: |-
-        Writes the next scheduled backup now, into the backup.directory of the node that receives the
-        request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
-        FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+        Writes the next scheduled backup now, into backup.directory, and prunes. A node without that
+        setting passes the request to one that has it. Empty messages keep the stream alive; the last one
+        has the result.
+
+        Errors: FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
 
         Required role: operator.
       x-granary-role: operator

@@ -1411,6 +1411,44 @@ class WebhookService:
         await self._connection.call("granary.v1.WebhookService/ResendWebhookDeliveries", request, Message, timeout)
 
 
+class BackupService:
+    """Backs up a running server or cluster, and restores single tenants and knowledge bases into one.
+    Requires an operator credential. The file format is documented in docs/reference/backup-format.md.
+    A full restore needs no server: see granary backup restore.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def stream_backup(self, request: v1.StreamBackupRequest, *, silence: float | None = None) -> AsyncGenerator[v1.StreamBackupResponse, None]:
+        """Streams a backup of all tenants. It is a consistent snapshot that includes every write
+        acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
+        interrupted backup cannot be resumed: start it again.
+        """
+        return self._connection.receive("granary.v1.BackupService/StreamBackup", request, v1.StreamBackupResponse, silence)
+
+    def run_backup(self, request: v1.RunBackupRequest, *, silence: float | None = None) -> AsyncGenerator[v1.RunBackupResponse, None]:
+        """Writes the next scheduled backup now, into backup.directory, and prunes. A node without that
+        setting passes the request to one that has it. Empty messages keep the stream alive; the last one
+        has the result. Errors: FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+        """
+        return self._connection.receive("granary.v1.BackupService/RunBackup", request, v1.RunBackupResponse, silence)
+
+    async def restore_backup(self, requests: AsyncIterable[v1.RestoreBackupRequest], *, timeout: float | None = None) -> v1.RestoreBackupResponse:
+        """Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
+        The first message carries the spec and all others carry the backup. Nothing changes until the
+        whole backup is received and verified. Existing data is never overwritten. What this server
+        has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+        FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
+        NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
+        KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+
+        With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+        of a newer backup of this store.
+        """
+        return await self._connection.send("granary.v1.BackupService/RestoreBackup", requests, v1.RestoreBackupResponse, timeout)
+
+
 class ClusterService:
     """Inspects and manages the cluster. Requires an operator credential, which the tenant APIs do not
     accept. Any node can answer for the whole cluster.
@@ -1671,44 +1709,6 @@ class AuditAdminService:
         return self._connection.receive("granary.v1.AuditAdminService/VerifyTenantAudit", request, v1.VerifyAuditResponse, silence)
 
 
-class BackupService:
-    """Backs up a running server or cluster, and restores single tenants and knowledge bases into one.
-    Requires an operator credential. The file format is documented in docs/reference/backup-format.md.
-    A full restore needs no server: see granary backup restore.
-    """
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def stream_backup(self, request: v1.StreamBackupRequest, *, silence: float | None = None) -> AsyncGenerator[v1.StreamBackupResponse, None]:
-        """Streams a backup of all tenants. It is a consistent snapshot that includes every write
-        acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
-        interrupted backup cannot be resumed: start it again.
-        """
-        return self._connection.receive("granary.v1.BackupService/StreamBackup", request, v1.StreamBackupResponse, silence)
-
-    def run_backup(self, request: v1.RunBackupRequest, *, silence: float | None = None) -> AsyncGenerator[v1.RunBackupResponse, None]:
-        """Writes the next scheduled backup now, into the backup.directory of the node that receives the
-        request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
-        FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
-        """
-        return self._connection.receive("granary.v1.BackupService/RunBackup", request, v1.RunBackupResponse, silence)
-
-    async def restore_backup(self, requests: AsyncIterable[v1.RestoreBackupRequest], *, timeout: float | None = None) -> v1.RestoreBackupResponse:
-        """Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
-        The first message carries the spec and all others carry the backup. Nothing changes until the
-        whole backup is received and verified. Existing data is never overwritten. What this server
-        has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
-        FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
-        NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
-        KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
-
-        With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
-        of a newer backup of this store.
-        """
-        return await self._connection.send("granary.v1.BackupService/RestoreBackup", requests, v1.RestoreBackupResponse, timeout)
-
-
 class BucketService:
     """Manages the S3-compatible bucket that stores source files. Requires an operator credential. Works
     on any node and on a standalone server.
@@ -1867,12 +1867,12 @@ class Services:
         self.tenant = TenantService(connection)
         self.tenant_admin = TenantAdminService(connection)
         self.webhook = WebhookService(connection)
+        self.backup = BackupService(connection)
         self.cluster = ClusterService(connection)
         self.doctor = DoctorService(connection)
         self.archive = ArchiveService(connection)
         self.audit = AuditService(connection)
         self.audit_admin = AuditAdminService(connection)
-        self.backup = BackupService(connection)
         self.bucket = BucketService(connection)
         self.encryption = EncryptionService(connection)
         self.erasure = ErasureService(connection)

@@ -34,12 +34,12 @@ from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteR
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
 from .tenant_admin import CreateTenantRequest, CreateTenantResponse, DescribeTenantRequest, DescribeTenantResponse, DescribeTenantUsageRequest, DescribeTenantUsageResponse, RecountTenantUsageRequest, RecountTenantUsageResponse, ListTenantsRequest, ListTenantsResponse, UpdateTenantRequest, UpdateTenantResponse, SuspendTenantRequest, SuspendTenantResponse, ResumeTenantRequest, ResumeTenantResponse, DeleteTenantRequest, DeleteTenantResponse, UndeleteTenantRequest, UndeleteTenantResponse
 from .webhook import WebhookDeliveryState, Webhook, CreateWebhookRequest, CreateWebhookResponse, GetWebhookRequest, GetWebhookResponse, ListWebhooksRequest, ListWebhooksResponse, UpdateWebhookRequest, UpdateWebhookResponse, DeleteWebhookRequest, RotateWebhookSecretRequest, RotateWebhookSecretResponse, TestWebhookRequest, TestWebhookResponse, WebhookDelivery, ListWebhookDeliveriesRequest, ListWebhookDeliveriesResponse, ResendWebhookDeliveriesRequest
+from .backup import RunBackupRequest, RunBackupResponse, StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, ReplayBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .scaling import ScalingGroup, ForecastMethod, ScalingSize, GetScalingPlanRequest, ScalingReason, ScalingDecision, GetScalingPlanResponse
 from .cluster import NodeState, GossipState, HealthState, BreakerState, SharedCacheState, Node, ListNodesRequest, ListNodesResponse, ViewMember, ViewOverride, ClusterView, GetViewRequest, GetViewResponse, Placement, GetPlacementRequest, GetPlacementResponse, Activation, ListActivationsRequest, ListActivationsResponse, HealthProblem, Breaker, ClusterHealth, GetClusterHealthRequest, GetClusterHealthResponse, GetClusterMapRequest, GetClusterMapResponse, MappedNode, NodeResources, KnowledgeBaseResources, GenerationBuild, Advice, GetAdviceRequest, GetAdviceResponse, GetUsageReportRequest, GetUsageReportResponse, UsageFigures, DrainNodeRequest, DrainNodeResponse, RelocateTenantRequest, RelocateTenantResponse, PlacementScore, TenantMove, RebalanceRequest, RebalanceResponse, DeadLetter, ListDeadLettersRequest, ListDeadLettersResponse, RetryDeadLetterRequest, RetryDeadLetterResponse, InvalidateCacheRequest, InvalidateCacheResponse, FinishUpgradeRequest, FinishUpgradeResponse, ResumeClusterRequest, ResumeClusterResponse, AcknowledgeRewindRequest, AcknowledgeRewindResponse
 from .doctor import FindingSeverity, DiagnoseRequest, DiagnoseResponse, Finding, GetDiagnosticFileRequest, GetDiagnosticFileResponse
 from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBaseResponse, ImportSpec, ImportKnowledgeBaseRequest, ImportKnowledgeBaseResponse, ExportTenantRequest, ExportTenantResponse, ImportTenantSpec, ImportTenantRequest, ImportTenantResponse, ImportedKnowledgeBase
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
-from .backup import RunBackupRequest, RunBackupResponse, StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, ReplayBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
 from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
@@ -609,6 +609,15 @@ __all__ = [
     "ListWebhookDeliveriesRequest",
     "ListWebhookDeliveriesResponse",
     "ResendWebhookDeliveriesRequest",
+    "RunBackupRequest",
+    "RunBackupResponse",
+    "StreamBackupRequest",
+    "StreamBackupResponse",
+    "RestoreBackupSpec",
+    "ReplayBackupSpec",
+    "RestoreBackupRequest",
+    "RestoredKnowledgeBase",
+    "RestoreBackupResponse",
     "ScalingGroup",
     "ForecastMethod",
     "ScalingSize",
@@ -708,15 +717,6 @@ __all__ = [
     "AuditReport",
     "AuditProblem",
     "AuditErasure",
-    "RunBackupRequest",
-    "RunBackupResponse",
-    "StreamBackupRequest",
-    "StreamBackupResponse",
-    "RestoreBackupSpec",
-    "ReplayBackupSpec",
-    "RestoreBackupRequest",
-    "RestoredKnowledgeBase",
-    "RestoreBackupResponse",
     "SourceLocation",
     "GetBucketRequest",
     "GetBucketResponse",

@@ -111,6 +111,61 @@ func (Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{0}
 }
 
+// A node's part in the cluster's backups.
+type BackupDuty int32
+
+const (
+	// Up to release 0.8.0.
+	BackupDuty_BACKUP_DUTY_UNSPECIFIED BackupDuty = 0
+	BackupDuty_BACKUP_DUTY_NONE        BackupDuty = 1
+	BackupDuty_BACKUP_DUTY_SCHEDULES   BackupDuty = 2
+	// It schedules backups, and clients do not use its API.
+	BackupDuty_BACKUP_DUTY_DEDICATED BackupDuty = 3
+)
+
+// Enum value maps for BackupDuty.
+var (
+	BackupDuty_name = map[int32]string{
+		0: "BACKUP_DUTY_UNSPECIFIED",
+		1: "BACKUP_DUTY_NONE",
+		2: "BACKUP_DUTY_SCHEDULES",
+		3: "BACKUP_DUTY_DEDICATED",
+	}
+	BackupDuty_value = map[string]int32{
+		"BACKUP_DUTY_UNSPECIFIED": 0,
+		"BACKUP_DUTY_NONE":        1,
+		"BACKUP_DUTY_SCHEDULES":   2,
+		"BACKUP_DUTY_DEDICATED":   3,
+	}
+)
+
+func (x BackupDuty) Enum() *BackupDuty {
+	p := new(BackupDuty)
+	*p = x
+	return p
+}
+
+func (x BackupDuty) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BackupDuty) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_node_v1_transport_proto_enumTypes[1].Descriptor()
+}
+
+func (BackupDuty) Type() protoreflect.EnumType {
+	return &file_granary_node_v1_transport_proto_enumTypes[1]
+}
+
+func (x BackupDuty) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BackupDuty.Descriptor instead.
+func (BackupDuty) EnumDescriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{1}
+}
+
 // Calls from one node to grains of another.
 type CallBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -687,6 +742,7 @@ type AdminRequest struct {
 	//	*AdminRequest_DropCache
 	//	*AdminRequest_Diagnose
 	//	*AdminRequest_Preload
+	//	*AdminRequest_RunBackup
 	Operation     isAdminRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -801,6 +857,15 @@ func (x *AdminRequest) GetPreload() *PreloadGrain {
 	return nil
 }
 
+func (x *AdminRequest) GetRunBackup() *v1.RunBackupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*AdminRequest_RunBackup); ok {
+			return x.RunBackup
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Operation interface {
 	isAdminRequest_Operation()
 }
@@ -837,6 +902,11 @@ type AdminRequest_Preload struct {
 	Preload *PreloadGrain `protobuf:"bytes,600,opt,name=preload,proto3,oneof"`
 }
 
+type AdminRequest_RunBackup struct {
+	// Answered when the backup has ended. Only for a node whose description says that it schedules backups.
+	RunBackup *v1.RunBackupRequest `protobuf:"bytes,1370,opt,name=run_backup,json=runBackup,proto3,oneof"`
+}
+
 func (*AdminRequest_ListActivations) isAdminRequest_Operation() {}
 
 func (*AdminRequest_Drain) isAdminRequest_Operation() {}
@@ -853,6 +923,8 @@ func (*AdminRequest_Diagnose) isAdminRequest_Operation() {}
 
 func (*AdminRequest_Preload) isAdminRequest_Operation() {}
 
+func (*AdminRequest_RunBackup) isAdminRequest_Operation() {}
+
 type AdminResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -864,6 +936,7 @@ type AdminResponse struct {
 	//	*AdminResponse_Moves
 	//	*AdminResponse_CacheDropped
 	//	*AdminResponse_Diagnosis
+	//	*AdminResponse_Backup
 	Result        isAdminResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -969,6 +1042,15 @@ func (x *AdminResponse) GetDiagnosis() *NodeDiagnosis {
 	return nil
 }
 
+func (x *AdminResponse) GetBackup() *BackupOutcome {
+	if x != nil {
+		if x, ok := x.Result.(*AdminResponse_Backup); ok {
+			return x.Backup
+		}
+	}
+	return nil
+}
+
 type isAdminResponse_Result interface {
 	isAdminResponse_Result()
 }
@@ -1001,6 +1083,10 @@ type AdminResponse_Diagnosis struct {
 	Diagnosis *NodeDiagnosis `protobuf:"bytes,7,opt,name=diagnosis,proto3,oneof"`
 }
 
+type AdminResponse_Backup struct {
+	Backup *BackupOutcome `protobuf:"bytes,1370,opt,name=backup,proto3,oneof"`
+}
+
 func (*AdminResponse_Error) isAdminResponse_Result() {}
 
 func (*AdminResponse_Activations) isAdminResponse_Result() {}
@@ -1014,6 +1100,61 @@ func (*AdminResponse_Moves) isAdminResponse_Result() {}
 func (*AdminResponse_CacheDropped) isAdminResponse_Result() {}
 
 func (*AdminResponse_Diagnosis) isAdminResponse_Result() {}
+
+func (*AdminResponse_Backup) isAdminResponse_Result() {}
+
+// Has one of its fields. Unlike AdminResponse.error, the error is meant for the operator.
+type BackupOutcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Result        *v1.RunBackupResponse  `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupOutcome) Reset() {
+	*x = BackupOutcome{}
+	mi := &file_granary_node_v1_transport_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupOutcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupOutcome) ProtoMessage() {}
+
+func (x *BackupOutcome) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_transport_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupOutcome.ProtoReflect.Descriptor instead.
+func (*BackupOutcome) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BackupOutcome) GetResult() *v1.RunBackupResponse {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *BackupOutcome) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
 
 // Lists active grains in the order of their identities.
 type ListNodeActivations struct {
@@ -1033,7 +1174,7 @@ type ListNodeActivations struct {
 
 func (x *ListNodeActivations) Reset() {
 	*x = ListNodeActivations{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[9]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1186,7 @@ func (x *ListNodeActivations) String() string {
 func (*ListNodeActivations) ProtoMessage() {}
 
 func (x *ListNodeActivations) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[9]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1199,7 @@ func (x *ListNodeActivations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodeActivations.ProtoReflect.Descriptor instead.
 func (*ListNodeActivations) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{9}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListNodeActivations) GetAfter() string {
@@ -1106,7 +1247,7 @@ type NodeActivations struct {
 
 func (x *NodeActivations) Reset() {
 	*x = NodeActivations{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[10]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1259,7 @@ func (x *NodeActivations) String() string {
 func (*NodeActivations) ProtoMessage() {}
 
 func (x *NodeActivations) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[10]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1272,7 @@ func (x *NodeActivations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivations.ProtoReflect.Descriptor instead.
 func (*NodeActivations) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{10}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeActivations) GetActivations() []*NodeActivation {
@@ -1167,7 +1308,7 @@ type NodeActivation struct {
 
 func (x *NodeActivation) Reset() {
 	*x = NodeActivation{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[11]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1320,7 @@ func (x *NodeActivation) String() string {
 func (*NodeActivation) ProtoMessage() {}
 
 func (x *NodeActivation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[11]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1333,7 @@ func (x *NodeActivation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivation.ProtoReflect.Descriptor instead.
 func (*NodeActivation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{11}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeActivation) GetKind() string {
@@ -1277,7 +1418,7 @@ type PreloadGrain struct {
 
 func (x *PreloadGrain) Reset() {
 	*x = PreloadGrain{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1430,7 @@ func (x *PreloadGrain) String() string {
 func (*PreloadGrain) ProtoMessage() {}
 
 func (x *PreloadGrain) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1443,7 @@ func (x *PreloadGrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreloadGrain.ProtoReflect.Descriptor instead.
 func (*PreloadGrain) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{12}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PreloadGrain) GetKind() string {
@@ -1335,7 +1476,7 @@ type DrainNode struct {
 
 func (x *DrainNode) Reset() {
 	*x = DrainNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1488,7 @@ func (x *DrainNode) String() string {
 func (*DrainNode) ProtoMessage() {}
 
 func (x *DrainNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1501,7 @@ func (x *DrainNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNode.ProtoReflect.Descriptor instead.
 func (*DrainNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{14}
 }
 
 // Places a tenant on a node; the asked node proposes it.
@@ -1375,7 +1516,7 @@ type RelocateTenant struct {
 
 func (x *RelocateTenant) Reset() {
 	*x = RelocateTenant{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1528,7 @@ func (x *RelocateTenant) String() string {
 func (*RelocateTenant) ProtoMessage() {}
 
 func (x *RelocateTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1541,7 @@ func (x *RelocateTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateTenant.ProtoReflect.Descriptor instead.
 func (*RelocateTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelocateTenant) GetTenant() string {
@@ -1425,7 +1566,7 @@ type DescribeNode struct {
 
 func (x *DescribeNode) Reset() {
 	*x = DescribeNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1578,7 @@ func (x *DescribeNode) String() string {
 func (*DescribeNode) ProtoMessage() {}
 
 func (x *DescribeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,20 +1591,22 @@ func (x *DescribeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNode.ProtoReflect.Descriptor instead.
 func (*DescribeNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
 }
 
 // Runs the node's checks or, if file is set, returns that instead.
 type DiagnoseNode struct {
-	state         protoimpl.MessageState       `protogen:"open.v1"`
-	File          *v1.GetDiagnosticFileRequest `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	state protoimpl.MessageState       `protogen:"open.v1"`
+	File  *v1.GetDiagnosticFileRequest `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	// Runs no checks, and returns only backups. Releases up to 0.8.0 ignore it.
+	OnlyBackups   bool `protobuf:"varint,1370,opt,name=only_backups,json=onlyBackups,proto3" json:"only_backups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiagnoseNode) Reset() {
 	*x = DiagnoseNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1618,7 @@ func (x *DiagnoseNode) String() string {
 func (*DiagnoseNode) ProtoMessage() {}
 
 func (x *DiagnoseNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1631,7 @@ func (x *DiagnoseNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseNode.ProtoReflect.Descriptor instead.
 func (*DiagnoseNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DiagnoseNode) GetFile() *v1.GetDiagnosticFileRequest {
@@ -1498,19 +1641,28 @@ func (x *DiagnoseNode) GetFile() *v1.GetDiagnosticFileRequest {
 	return nil
 }
 
+func (x *DiagnoseNode) GetOnlyBackups() bool {
+	if x != nil {
+		return x.OnlyBackups
+	}
+	return false
+}
+
 type NodeDiagnosis struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Findings []*v1.Finding          `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
 	File     []byte                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
 	// Why there is no file.
-	Failure       string `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`
+	Failure string `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`
+	// Unset up to release 0.8.0.
+	Backups       *BackupView `protobuf:"bytes,1370,opt,name=backups,proto3" json:"backups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeDiagnosis) Reset() {
 	*x = NodeDiagnosis{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1522,7 +1674,7 @@ func (x *NodeDiagnosis) String() string {
 func (*NodeDiagnosis) ProtoMessage() {}
 
 func (x *NodeDiagnosis) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1535,7 +1687,7 @@ func (x *NodeDiagnosis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiagnosis.ProtoReflect.Descriptor instead.
 func (*NodeDiagnosis) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeDiagnosis) GetFindings() []*v1.Finding {
@@ -1559,6 +1711,86 @@ func (x *NodeDiagnosis) GetFailure() string {
 	return ""
 }
 
+func (x *NodeDiagnosis) GetBackups() *BackupView {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
+// What a node knows of the cluster's backups.
+type BackupView struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its backup.directory; empty if it schedules no backups.
+	Directory string `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	// Whether it could read that directory.
+	Listed bool `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
+	// When the newest backup there was begun, to the nanosecond; unset if there is none.
+	Newest *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=newest,proto3" json:"newest,omitempty"`
+	// The operator backs up the store by other means.
+	External      bool `protobuf:"varint,4,opt,name=external,proto3" json:"external,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupView) Reset() {
+	*x = BackupView{}
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupView) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupView) ProtoMessage() {}
+
+func (x *BackupView) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupView.ProtoReflect.Descriptor instead.
+func (*BackupView) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *BackupView) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *BackupView) GetListed() bool {
+	if x != nil {
+		return x.Listed
+	}
+	return false
+}
+
+func (x *BackupView) GetNewest() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
+func (x *BackupView) GetExternal() bool {
+	if x != nil {
+		return x.External
+	}
+	return false
+}
+
 // Drops what the node has cached. What is empty may be anything.
 type DropCache struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1572,7 +1804,7 @@ type DropCache struct {
 
 func (x *DropCache) Reset() {
 	*x = DropCache{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1816,7 @@ func (x *DropCache) String() string {
 func (*DropCache) ProtoMessage() {}
 
 func (x *DropCache) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1829,7 @@ func (x *DropCache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCache.ProtoReflect.Descriptor instead.
 func (*DropCache) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DropCache) GetKind() string {
@@ -1630,7 +1862,7 @@ type CacheDropped struct {
 
 func (x *CacheDropped) Reset() {
 	*x = CacheDropped{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1874,7 @@ func (x *CacheDropped) String() string {
 func (*CacheDropped) ProtoMessage() {}
 
 func (x *CacheDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1887,7 @@ func (x *CacheDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheDropped.ProtoReflect.Descriptor instead.
 func (*CacheDropped) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CacheDropped) GetValues() int64 {
@@ -1675,7 +1907,7 @@ type RebalanceNode struct {
 
 func (x *RebalanceNode) Reset() {
 	*x = RebalanceNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1919,7 @@ func (x *RebalanceNode) String() string {
 func (*RebalanceNode) ProtoMessage() {}
 
 func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1932,7 @@ func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceNode.ProtoReflect.Descriptor instead.
 func (*RebalanceNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RebalanceNode) GetDryRun() bool {
@@ -1719,7 +1951,7 @@ type NodeMoves struct {
 
 func (x *NodeMoves) Reset() {
 	*x = NodeMoves{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1963,7 @@ func (x *NodeMoves) String() string {
 func (*NodeMoves) ProtoMessage() {}
 
 func (x *NodeMoves) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1976,7 @@ func (x *NodeMoves) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMoves.ProtoReflect.Descriptor instead.
 func (*NodeMoves) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeMoves) GetMoves() []*NodeMove {
@@ -1773,7 +2005,7 @@ type NodeMove struct {
 
 func (x *NodeMove) Reset() {
 	*x = NodeMove{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +2017,7 @@ func (x *NodeMove) String() string {
 func (*NodeMove) ProtoMessage() {}
 
 func (x *NodeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +2030,7 @@ func (x *NodeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMove.ProtoReflect.Descriptor instead.
 func (*NodeMove) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeMove) GetTenant() string {
@@ -1863,7 +2095,7 @@ type NodeScore struct {
 
 func (x *NodeScore) Reset() {
 	*x = NodeScore{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +2107,7 @@ func (x *NodeScore) String() string {
 func (*NodeScore) ProtoMessage() {}
 
 func (x *NodeScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +2120,7 @@ func (x *NodeScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScore.ProtoReflect.Descriptor instead.
 func (*NodeScore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeScore) GetTotal() float64 {
@@ -1952,14 +2184,15 @@ type NodeDescription struct {
 	// Generations that it builds, those that began first.
 	Builds []*v1.GenerationBuild `protobuf:"bytes,21,rep,name=builds,proto3" json:"builds,omitempty"`
 	// Grains whose last load or commit failed recently, as "kind/tenant/id".
-	FailingGrains []string `protobuf:"bytes,22,rep,name=failing_grains,json=failingGrains,proto3" json:"failing_grains,omitempty"`
+	FailingGrains []string   `protobuf:"bytes,22,rep,name=failing_grains,json=failingGrains,proto3" json:"failing_grains,omitempty"`
+	BackupDuty    BackupDuty `protobuf:"varint,1370,opt,name=backup_duty,json=backupDuty,proto3,enum=granary.node.v1.BackupDuty" json:"backup_duty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2204,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2217,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeDescription) GetNode() string {
@@ -2148,6 +2381,13 @@ func (x *NodeDescription) GetFailingGrains() []string {
 	return nil
 }
 
+func (x *NodeDescription) GetBackupDuty() BackupDuty {
+	if x != nil {
+		return x.BackupDuty
+	}
+	return BackupDuty_BACKUP_DUTY_UNSPECIFIED
+}
+
 // How busy the node was.
 type NodeWork struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2174,7 +2414,7 @@ type NodeWork struct {
 
 func (x *NodeWork) Reset() {
 	*x = NodeWork{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2426,7 @@ func (x *NodeWork) String() string {
 func (*NodeWork) ProtoMessage() {}
 
 func (x *NodeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2439,7 @@ func (x *NodeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWork.ProtoReflect.Descriptor instead.
 func (*NodeWork) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeWork) GetUsed() []float32 {
@@ -2286,7 +2526,7 @@ type NodeBacklog struct {
 
 func (x *NodeBacklog) Reset() {
 	*x = NodeBacklog{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2538,7 @@ func (x *NodeBacklog) String() string {
 func (*NodeBacklog) ProtoMessage() {}
 
 func (x *NodeBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2551,7 @@ func (x *NodeBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBacklog.ProtoReflect.Descriptor instead.
 func (*NodeBacklog) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeBacklog) GetNodes() int64 {
@@ -2370,7 +2610,7 @@ type NodePool struct {
 
 func (x *NodePool) Reset() {
 	*x = NodePool{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2622,7 @@ func (x *NodePool) String() string {
 func (*NodePool) ProtoMessage() {}
 
 func (x *NodePool) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2635,7 @@ func (x *NodePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePool.ProtoReflect.Descriptor instead.
 func (*NodePool) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NodePool) GetName() string {
@@ -2448,7 +2688,7 @@ type NodeReranking struct {
 
 func (x *NodeReranking) Reset() {
 	*x = NodeReranking{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2700,7 @@ func (x *NodeReranking) String() string {
 func (*NodeReranking) ProtoMessage() {}
 
 func (x *NodeReranking) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2713,7 @@ func (x *NodeReranking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReranking.ProtoReflect.Descriptor instead.
 func (*NodeReranking) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeReranking) GetTenant() string {
@@ -2529,7 +2769,7 @@ type NodeBreaker struct {
 
 func (x *NodeBreaker) Reset() {
 	*x = NodeBreaker{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[29]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2781,7 @@ func (x *NodeBreaker) String() string {
 func (*NodeBreaker) ProtoMessage() {}
 
 func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[29]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2794,7 @@ func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBreaker.ProtoReflect.Descriptor instead.
 func (*NodeBreaker) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodeBreaker) GetService() string {
@@ -2610,7 +2850,7 @@ var File_granary_node_v1_transport_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\n" +
-	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\x1a\x18granary/v1/cluster.proto\x1a\x17granary/v1/doctor.proto\"\x83\x01\n" +
+	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\x1a\x17granary/v1/backup.proto\x1a\x18granary/v1/cluster.proto\x1a\x17granary/v1/doctor.proto\"\x83\x01\n" +
 	"\tCallBatch\x12+\n" +
 	"\x05calls\x18\x01 \x03(\v2\x15.granary.node.v1.CallR\x05calls\x12\x1c\n" +
 	"\tcancelled\x18\x02 \x03(\x04R\tcancelled\x12+\n" +
@@ -2656,7 +2896,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\fPingResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04view\x18\x02 \x01(\x03R\x04view\x12\x18\n" +
-	"\areached\x18\x03 \x01(\bR\areached\"\x94\x04\n" +
+	"\areached\x18\x03 \x01(\bR\areached\"\xd4\x04\n" +
 	"\fAdminRequest\x12Q\n" +
 	"\x10list_activations\x18\x01 \x01(\v2$.granary.node.v1.ListNodeActivationsH\x00R\x0flistActivations\x122\n" +
 	"\x05drain\x18\x02 \x01(\v2\x1a.granary.node.v1.DrainNodeH\x00R\x05drain\x12;\n" +
@@ -2666,8 +2906,11 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"drop_cache\x18\x06 \x01(\v2\x1a.granary.node.v1.DropCacheH\x00R\tdropCache\x12;\n" +
 	"\bdiagnose\x18\a \x01(\v2\x1d.granary.node.v1.DiagnoseNodeH\x00R\bdiagnose\x12:\n" +
-	"\apreload\x18\xd8\x04 \x01(\v2\x1d.granary.node.v1.PreloadGrainH\x00R\apreloadB\v\n" +
-	"\toperation\"\xbc\x03\n" +
+	"\apreload\x18\xd8\x04 \x01(\v2\x1d.granary.node.v1.PreloadGrainH\x00R\apreload\x12>\n" +
+	"\n" +
+	"run_backup\x18\xda\n" +
+	" \x01(\v2\x1c.granary.v1.RunBackupRequestH\x00R\trunBackupB\v\n" +
+	"\toperation\"\xf7\x03\n" +
 	"\rAdminResponse\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12D\n" +
 	"\vactivations\x18\x02 \x01(\v2 .granary.node.v1.NodeActivationsH\x00R\vactivations\x12D\n" +
@@ -2675,8 +2918,13 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x122\n" +
 	"\x05moves\x18\x05 \x01(\v2\x1a.granary.node.v1.NodeMovesH\x00R\x05moves\x12D\n" +
 	"\rcache_dropped\x18\x06 \x01(\v2\x1d.granary.node.v1.CacheDroppedH\x00R\fcacheDropped\x12>\n" +
-	"\tdiagnosis\x18\a \x01(\v2\x1e.granary.node.v1.NodeDiagnosisH\x00R\tdiagnosisB\b\n" +
-	"\x06result\"\xa7\x01\n" +
+	"\tdiagnosis\x18\a \x01(\v2\x1e.granary.node.v1.NodeDiagnosisH\x00R\tdiagnosis\x129\n" +
+	"\x06backup\x18\xda\n" +
+	" \x01(\v2\x1e.granary.node.v1.BackupOutcomeH\x00R\x06backupB\b\n" +
+	"\x06result\"t\n" +
+	"\rBackupOutcome\x125\n" +
+	"\x06result\x18\x01 \x01(\v2\x1d.granary.v1.RunBackupResponseR\x06result\x12,\n" +
+	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorR\x05error\"\xa7\x01\n" +
 	"\x13ListNodeActivations\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x16\n" +
@@ -2708,13 +2956,23 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x0eRelocateTenant\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x0e\n" +
-	"\fDescribeNode\"H\n" +
+	"\fDescribeNode\"l\n" +
 	"\fDiagnoseNode\x128\n" +
-	"\x04file\x18\x01 \x01(\v2$.granary.v1.GetDiagnosticFileRequestR\x04file\"n\n" +
+	"\x04file\x18\x01 \x01(\v2$.granary.v1.GetDiagnosticFileRequestR\x04file\x12\"\n" +
+	"\fonly_backups\x18\xda\n" +
+	" \x01(\bR\vonlyBackups\"\xa6\x01\n" +
 	"\rNodeDiagnosis\x12/\n" +
 	"\bfindings\x18\x01 \x03(\v2\x13.granary.v1.FindingR\bfindings\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\fR\x04file\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"^\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x126\n" +
+	"\abackups\x18\xda\n" +
+	" \x01(\v2\x1b.granary.node.v1.BackupViewR\abackups\"\x92\x01\n" +
+	"\n" +
+	"BackupView\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x16\n" +
+	"\x06listed\x18\x02 \x01(\bR\x06listed\x122\n" +
+	"\x06newest\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06newest\x12\x1a\n" +
+	"\bexternal\x18\x04 \x01(\bR\bexternal\"^\n" +
 	"\tDropCache\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12%\n" +
@@ -2738,7 +2996,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x05total\x18\x01 \x01(\x01R\x05total\x12\x1a\n" +
 	"\blocality\x18\x02 \x01(\x01R\blocality\x12\x1a\n" +
 	"\bheadroom\x18\x03 \x01(\x01R\bheadroom\x12\x1a\n" +
-	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\xd5\x06\n" +
+	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\x94\a\n" +
 	"\x0fNodeDescription\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2769,7 +3027,10 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\tresources\x18\xb4\x06 \x01(\v2\x19.granary.v1.NodeResourcesR\tresources\x12-\n" +
 	"\x04work\x18\x14 \x01(\v2\x19.granary.node.v1.NodeWorkR\x04work\x123\n" +
 	"\x06builds\x18\x15 \x03(\v2\x1b.granary.v1.GenerationBuildR\x06builds\x12%\n" +
-	"\x0efailing_grains\x18\x16 \x03(\tR\rfailingGrains\"\x9d\x02\n" +
+	"\x0efailing_grains\x18\x16 \x03(\tR\rfailingGrains\x12=\n" +
+	"\vbackup_duty\x18\xda\n" +
+	" \x01(\x0e2\x1b.granary.node.v1.BackupDutyR\n" +
+	"backupDuty\"\x9d\x02\n" +
 	"\bNodeWork\x12\x12\n" +
 	"\x04used\x18\x01 \x03(\x02R\x04used\x12\x14\n" +
 	"\x05calls\x18\x02 \x01(\x03R\x05calls\x12!\n" +
@@ -2819,7 +3080,13 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x0fOUTCOME_STOPPED\x10\b\x12\x13\n" +
 	"\x0fOUTCOME_EXPIRED\x10\t\x12\x15\n" +
 	"\x11OUTCOME_MALFORMED\x10\n" +
-	"B6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
+	"*u\n" +
+	"\n" +
+	"BackupDuty\x12\x1b\n" +
+	"\x17BACKUP_DUTY_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10BACKUP_DUTY_NONE\x10\x01\x12\x19\n" +
+	"\x15BACKUP_DUTY_SCHEDULES\x10\x02\x12\x19\n" +
+	"\x15BACKUP_DUTY_DEDICATED\x10\x03B6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
 
 var (
 	file_granary_node_v1_transport_proto_rawDescOnce sync.Once
@@ -2833,93 +3100,105 @@ func file_granary_node_v1_transport_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_transport_proto_rawDescData
 }
 
-var file_granary_node_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_granary_node_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_granary_node_v1_transport_proto_goTypes = []any{
 	(Outcome)(0),                        // 0: granary.node.v1.Outcome
-	(*CallBatch)(nil),                   // 1: granary.node.v1.CallBatch
-	(*Part)(nil),                        // 2: granary.node.v1.Part
-	(*Call)(nil),                        // 3: granary.node.v1.Call
-	(*ReplyBatch)(nil),                  // 4: granary.node.v1.ReplyBatch
-	(*Reply)(nil),                       // 5: granary.node.v1.Reply
-	(*PingRequest)(nil),                 // 6: granary.node.v1.PingRequest
-	(*PingResponse)(nil),                // 7: granary.node.v1.PingResponse
-	(*AdminRequest)(nil),                // 8: granary.node.v1.AdminRequest
-	(*AdminResponse)(nil),               // 9: granary.node.v1.AdminResponse
-	(*ListNodeActivations)(nil),         // 10: granary.node.v1.ListNodeActivations
-	(*NodeActivations)(nil),             // 11: granary.node.v1.NodeActivations
-	(*NodeActivation)(nil),              // 12: granary.node.v1.NodeActivation
-	(*PreloadGrain)(nil),                // 13: granary.node.v1.PreloadGrain
-	(*DrainNode)(nil),                   // 14: granary.node.v1.DrainNode
-	(*RelocateTenant)(nil),              // 15: granary.node.v1.RelocateTenant
-	(*DescribeNode)(nil),                // 16: granary.node.v1.DescribeNode
-	(*DiagnoseNode)(nil),                // 17: granary.node.v1.DiagnoseNode
-	(*NodeDiagnosis)(nil),               // 18: granary.node.v1.NodeDiagnosis
-	(*DropCache)(nil),                   // 19: granary.node.v1.DropCache
-	(*CacheDropped)(nil),                // 20: granary.node.v1.CacheDropped
-	(*RebalanceNode)(nil),               // 21: granary.node.v1.RebalanceNode
-	(*NodeMoves)(nil),                   // 22: granary.node.v1.NodeMoves
-	(*NodeMove)(nil),                    // 23: granary.node.v1.NodeMove
-	(*NodeScore)(nil),                   // 24: granary.node.v1.NodeScore
-	(*NodeDescription)(nil),             // 25: granary.node.v1.NodeDescription
-	(*NodeWork)(nil),                    // 26: granary.node.v1.NodeWork
-	(*NodeBacklog)(nil),                 // 27: granary.node.v1.NodeBacklog
-	(*NodePool)(nil),                    // 28: granary.node.v1.NodePool
-	(*NodeReranking)(nil),               // 29: granary.node.v1.NodeReranking
-	(*NodeBreaker)(nil),                 // 30: granary.node.v1.NodeBreaker
-	(*Error)(nil),                       // 31: granary.node.v1.Error
-	(*Done)(nil),                        // 32: granary.node.v1.Done
-	(*timestamppb.Timestamp)(nil),       // 33: google.protobuf.Timestamp
-	(*v1.GetDiagnosticFileRequest)(nil), // 34: granary.v1.GetDiagnosticFileRequest
-	(*v1.Finding)(nil),                  // 35: granary.v1.Finding
-	(*v1.NodeResources)(nil),            // 36: granary.v1.NodeResources
-	(*v1.GenerationBuild)(nil),          // 37: granary.v1.GenerationBuild
+	(BackupDuty)(0),                     // 1: granary.node.v1.BackupDuty
+	(*CallBatch)(nil),                   // 2: granary.node.v1.CallBatch
+	(*Part)(nil),                        // 3: granary.node.v1.Part
+	(*Call)(nil),                        // 4: granary.node.v1.Call
+	(*ReplyBatch)(nil),                  // 5: granary.node.v1.ReplyBatch
+	(*Reply)(nil),                       // 6: granary.node.v1.Reply
+	(*PingRequest)(nil),                 // 7: granary.node.v1.PingRequest
+	(*PingResponse)(nil),                // 8: granary.node.v1.PingResponse
+	(*AdminRequest)(nil),                // 9: granary.node.v1.AdminRequest
+	(*AdminResponse)(nil),               // 10: granary.node.v1.AdminResponse
+	(*BackupOutcome)(nil),               // 11: granary.node.v1.BackupOutcome
+	(*ListNodeActivations)(nil),         // 12: granary.node.v1.ListNodeActivations
+	(*NodeActivations)(nil),             // 13: granary.node.v1.NodeActivations
+	(*NodeActivation)(nil),              // 14: granary.node.v1.NodeActivation
+	(*PreloadGrain)(nil),                // 15: granary.node.v1.PreloadGrain
+	(*DrainNode)(nil),                   // 16: granary.node.v1.DrainNode
+	(*RelocateTenant)(nil),              // 17: granary.node.v1.RelocateTenant
+	(*DescribeNode)(nil),                // 18: granary.node.v1.DescribeNode
+	(*DiagnoseNode)(nil),                // 19: granary.node.v1.DiagnoseNode
+	(*NodeDiagnosis)(nil),               // 20: granary.node.v1.NodeDiagnosis
+	(*BackupView)(nil),                  // 21: granary.node.v1.BackupView
+	(*DropCache)(nil),                   // 22: granary.node.v1.DropCache
+	(*CacheDropped)(nil),                // 23: granary.node.v1.CacheDropped
+	(*RebalanceNode)(nil),               // 24: granary.node.v1.RebalanceNode
+	(*NodeMoves)(nil),                   // 25: granary.node.v1.NodeMoves
+	(*NodeMove)(nil),                    // 26: granary.node.v1.NodeMove
+	(*NodeScore)(nil),                   // 27: granary.node.v1.NodeScore
+	(*NodeDescription)(nil),             // 28: granary.node.v1.NodeDescription
+	(*NodeWork)(nil),                    // 29: granary.node.v1.NodeWork
+	(*NodeBacklog)(nil),                 // 30: granary.node.v1.NodeBacklog
+	(*NodePool)(nil),                    // 31: granary.node.v1.NodePool
+	(*NodeReranking)(nil),               // 32: granary.node.v1.NodeReranking
+	(*NodeBreaker)(nil),                 // 33: granary.node.v1.NodeBreaker
+	(*Error)(nil),                       // 34: granary.node.v1.Error
+	(*v1.RunBackupRequest)(nil),         // 35: granary.v1.RunBackupRequest
+	(*Done)(nil),                        // 36: granary.node.v1.Done
+	(*v1.RunBackupResponse)(nil),        // 37: granary.v1.RunBackupResponse
+	(*timestamppb.Timestamp)(nil),       // 38: google.protobuf.Timestamp
+	(*v1.GetDiagnosticFileRequest)(nil), // 39: granary.v1.GetDiagnosticFileRequest
+	(*v1.Finding)(nil),                  // 40: granary.v1.Finding
+	(*v1.NodeResources)(nil),            // 41: granary.v1.NodeResources
+	(*v1.GenerationBuild)(nil),          // 42: granary.v1.GenerationBuild
 }
 var file_granary_node_v1_transport_proto_depIdxs = []int32{
-	3,  // 0: granary.node.v1.CallBatch.calls:type_name -> granary.node.v1.Call
-	2,  // 1: granary.node.v1.CallBatch.parts:type_name -> granary.node.v1.Part
-	5,  // 2: granary.node.v1.ReplyBatch.replies:type_name -> granary.node.v1.Reply
-	2,  // 3: granary.node.v1.ReplyBatch.parts:type_name -> granary.node.v1.Part
+	4,  // 0: granary.node.v1.CallBatch.calls:type_name -> granary.node.v1.Call
+	3,  // 1: granary.node.v1.CallBatch.parts:type_name -> granary.node.v1.Part
+	6,  // 2: granary.node.v1.ReplyBatch.replies:type_name -> granary.node.v1.Reply
+	3,  // 3: granary.node.v1.ReplyBatch.parts:type_name -> granary.node.v1.Part
 	0,  // 4: granary.node.v1.Reply.outcome:type_name -> granary.node.v1.Outcome
-	31, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
-	10, // 6: granary.node.v1.AdminRequest.list_activations:type_name -> granary.node.v1.ListNodeActivations
-	14, // 7: granary.node.v1.AdminRequest.drain:type_name -> granary.node.v1.DrainNode
-	16, // 8: granary.node.v1.AdminRequest.describe:type_name -> granary.node.v1.DescribeNode
-	15, // 9: granary.node.v1.AdminRequest.relocate:type_name -> granary.node.v1.RelocateTenant
-	21, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
-	19, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
-	17, // 12: granary.node.v1.AdminRequest.diagnose:type_name -> granary.node.v1.DiagnoseNode
-	13, // 13: granary.node.v1.AdminRequest.preload:type_name -> granary.node.v1.PreloadGrain
-	31, // 14: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
-	11, // 15: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
-	25, // 16: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
-	32, // 17: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
-	22, // 18: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
-	20, // 19: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
-	18, // 20: granary.node.v1.AdminResponse.diagnosis:type_name -> granary.node.v1.NodeDiagnosis
-	12, // 21: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
-	33, // 22: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
-	34, // 23: granary.node.v1.DiagnoseNode.file:type_name -> granary.v1.GetDiagnosticFileRequest
-	35, // 24: granary.node.v1.NodeDiagnosis.findings:type_name -> granary.v1.Finding
-	23, // 25: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
-	24, // 26: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
-	24, // 27: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
-	33, // 28: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
-	30, // 29: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
-	28, // 30: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
-	29, // 31: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
-	36, // 32: granary.node.v1.NodeDescription.resources:type_name -> granary.v1.NodeResources
-	26, // 33: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
-	37, // 34: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
-	27, // 35: granary.node.v1.NodeWork.backlog:type_name -> granary.node.v1.NodeBacklog
-	33, // 36: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
-	33, // 37: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
-	33, // 38: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	34, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
+	12, // 6: granary.node.v1.AdminRequest.list_activations:type_name -> granary.node.v1.ListNodeActivations
+	16, // 7: granary.node.v1.AdminRequest.drain:type_name -> granary.node.v1.DrainNode
+	18, // 8: granary.node.v1.AdminRequest.describe:type_name -> granary.node.v1.DescribeNode
+	17, // 9: granary.node.v1.AdminRequest.relocate:type_name -> granary.node.v1.RelocateTenant
+	24, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
+	22, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
+	19, // 12: granary.node.v1.AdminRequest.diagnose:type_name -> granary.node.v1.DiagnoseNode
+	15, // 13: granary.node.v1.AdminRequest.preload:type_name -> granary.node.v1.PreloadGrain
+	35, // 14: granary.node.v1.AdminRequest.run_backup:type_name -> granary.v1.RunBackupRequest
+	34, // 15: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
+	13, // 16: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
+	28, // 17: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
+	36, // 18: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
+	25, // 19: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
+	23, // 20: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
+	20, // 21: granary.node.v1.AdminResponse.diagnosis:type_name -> granary.node.v1.NodeDiagnosis
+	11, // 22: granary.node.v1.AdminResponse.backup:type_name -> granary.node.v1.BackupOutcome
+	37, // 23: granary.node.v1.BackupOutcome.result:type_name -> granary.v1.RunBackupResponse
+	34, // 24: granary.node.v1.BackupOutcome.error:type_name -> granary.node.v1.Error
+	14, // 25: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
+	38, // 26: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
+	39, // 27: granary.node.v1.DiagnoseNode.file:type_name -> granary.v1.GetDiagnosticFileRequest
+	40, // 28: granary.node.v1.NodeDiagnosis.findings:type_name -> granary.v1.Finding
+	21, // 29: granary.node.v1.NodeDiagnosis.backups:type_name -> granary.node.v1.BackupView
+	38, // 30: granary.node.v1.BackupView.newest:type_name -> google.protobuf.Timestamp
+	26, // 31: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
+	27, // 32: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
+	27, // 33: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
+	38, // 34: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
+	33, // 35: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
+	31, // 36: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
+	32, // 37: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
+	41, // 38: granary.node.v1.NodeDescription.resources:type_name -> granary.v1.NodeResources
+	29, // 39: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
+	42, // 40: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
+	1,  // 41: granary.node.v1.NodeDescription.backup_duty:type_name -> granary.node.v1.BackupDuty
+	30, // 42: granary.node.v1.NodeWork.backlog:type_name -> granary.node.v1.NodeBacklog
+	38, // 43: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
+	38, // 44: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
+	38, // 45: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_transport_proto_init() }
@@ -2937,6 +3216,7 @@ func file_granary_node_v1_transport_proto_init() {
 		(*AdminRequest_DropCache)(nil),
 		(*AdminRequest_Diagnose)(nil),
 		(*AdminRequest_Preload)(nil),
+		(*AdminRequest_RunBackup)(nil),
 	}
 	file_granary_node_v1_transport_proto_msgTypes[8].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
@@ -2946,14 +3226,15 @@ func file_granary_node_v1_transport_proto_init() {
 		(*AdminResponse_Moves)(nil),
 		(*AdminResponse_CacheDropped)(nil),
 		(*AdminResponse_Diagnosis)(nil),
+		(*AdminResponse_Backup)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_transport_proto_rawDesc), len(file_granary_node_v1_transport_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   30,
+			NumEnums:      2,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -63,9 +63,9 @@ type BackupServiceClient interface {
 	// acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
 	// interrupted backup cannot be resumed: start it again.
 	StreamBackup(context.Context, *v1.StreamBackupRequest) (BackupServiceStreamBackupClientStream, error)
-	// Writes the next scheduled backup now, into the backup.directory of the node that receives the
-	// request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
-	// FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+	// Writes the next scheduled backup now, into backup.directory, and prunes. A node without that
+	// setting passes the request to one that has it. Empty messages keep the stream alive; the last one
+	// has the result. Errors: FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
 	RunBackup(context.Context, *v1.RunBackupRequest) (BackupServiceRunBackupClientStream, error)
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the
@@ -163,9 +163,9 @@ type BackupServiceHandler interface {
 	// acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
 	// interrupted backup cannot be resumed: start it again.
 	StreamBackup(context.Context, *v1.StreamBackupRequest, BackupServiceStreamBackupServerStream) error
-	// Writes the next scheduled backup now, into the backup.directory of the node that receives the
-	// request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
-	// FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+	// Writes the next scheduled backup now, into backup.directory, and prunes. A node without that
+	// setting passes the request to one that has it. Empty messages keep the stream alive; the last one
+	// has the result. Errors: FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
 	RunBackup(context.Context, *v1.RunBackupRequest, BackupServiceRunBackupServerStream) error
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the

@@ -335,9 +335,9 @@ export const BackupService: GenService<{
     output: typeof StreamBackupResponseSchema;
   },
   /**
-   * Writes the next scheduled backup now, into the backup.directory of the node that receives the
-   * request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
-   * FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+   * Writes the next scheduled backup now, into backup.directory, and prunes. A node without that
+   * setting passes the request to one that has it. Empty messages keep the stream alive; the last one
+   * has the result. Errors: FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
    *
    * @generated from rpc granary.v1.BackupService.RunBackup
    */
