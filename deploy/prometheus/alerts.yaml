@@ -142,14 +142,17 @@ groups:
           runbook_url: docs/runbooks/bucket-failing.md
 
       - alert: GranaryBackupStale
+        # A node that is gone reports no age, and in a cluster it may be the only one that writes backups.
         expr: |
-          granary_backup_age_seconds > 2 * granary_backup_interval_seconds
-            unless on (job, instance) (granary_bucket_available == 0 or granary_postgres_writable == 0)
+          (granary_backup_age_seconds > 2 * granary_backup_interval_seconds
+            unless on (job, instance) (granary_bucket_available == 0 or granary_postgres_writable == 0))
+          or (count by (job) (last_over_time(granary_backup_interval_seconds[3d]))
+            unless on (job) granary_backup_interval_seconds)
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has no recent backup."
+          summary: '{{ with $labels.instance }}{{ . }} has no recent backup.{{ else }}No node schedules backups any more.{{ end }}'
           runbook_url: docs/runbooks/backup-stale.md
 
       - alert: GranaryConnectorFailing

@@ -227,6 +227,20 @@ tests:
           - exp_labels: {job: granary, instance: n1, severity: warning}
             exp_annotations: {summary: 'n1 has no recent backup.', runbook_url: docs/runbooks/backup-stale.md}
 
+  - name: the only node that writes backups is replaced, and later stays away
+    interval: 1m
+    input_series:
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n1"}', values: '3600x10 stale'}
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n2"}', values: '_x20 3600x60 stale'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: GranaryBackupStale, exp_alerts: []}
+      - {eval_time: 75m, alertname: GranaryBackupStale, exp_alerts: []}
+      - eval_time: 120m
+        alertname: GranaryBackupStale
+        exp_alerts:
+          - exp_labels: {job: granary, severity: warning}
+            exp_annotations: {summary: 'No node schedules backups any more.', runbook_url: docs/runbooks/backup-stale.md}
+
   - name: cluster-wide error rate and latency
     interval: 1m
     input_series:
