@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // These methods run an operator's request on a named node, through whichever node received it.
@@ -61,6 +62,12 @@ func (n *Node) DropCacheOn(ctx context.Context, node string, what *nodev1.DropCa
 func (n *Node) DiagnoseOn(ctx context.Context, node string, what *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error) {
 	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Diagnose{Diagnose: what}})
 	return r.GetDiagnosis(), err
+}
+
+// RunBackupOn calls [Config.RunBackup] on the node of that name. Errors are those of [Node.Drain].
+func (n *Node) RunBackupOn(ctx context.Context, node string, what *v1.RunBackupRequest) (*nodev1.BackupOutcome, error) {
+	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_RunBackup{RunBackup: what}})
+	return r.GetBackup(), err
 }
 
 const maxActivations = 10_000
@@ -130,6 +137,13 @@ func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.
 				Result: &nodev1.AdminResponse_Diagnosis{Diagnosis: n.cfg.Diagnose(ctx, op.Diagnose)},
 			}, nil
 		}
+	case *nodev1.AdminRequest_RunBackup:
+		if n.cfg.RunBackup == nil {
+			return nil, ErrNodeState
+		}
+		return &nodev1.AdminResponse{
+			Result: &nodev1.AdminResponse_Backup{Backup: n.cfg.RunBackup(ctx, op.RunBackup)},
+		}, nil
 	case *nodev1.AdminRequest_Rebalance:
 		moves, err := n.rebalance(ctx, op.Rebalance.GetDryRun())
 		if err != nil {

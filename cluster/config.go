@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Identity names a grain; see [protocol.Identity].
@@ -56,6 +57,8 @@ type Config struct {
 	DropCache func(*nodev1.DropCache) *nodev1.CacheDropped
 	// Diagnose runs the node's checks for an operator. It may be nil.
 	Diagnose func(context.Context, *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis
+	// RunBackup writes the node's next scheduled backup for an operator. It may be nil.
+	RunBackup func(context.Context, *v1.RunBackupRequest) *nodev1.BackupOutcome
 
 	Shared *Shared // nil in single-node mode
 }

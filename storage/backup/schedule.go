@@ -72,6 +72,18 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
+// PeekNewest lists the directory, and returns the time in the header of its newest backup, or zero if there is none.
+// Unlike a name, which has whole seconds, that time tells the backups of two nodes apart.
+func (s *Schedule) PeekNewest(ctx context.Context) (time.Time, error) {
+	files, _, err := s.Directory.List(ctx, time.Now())
+	if err != nil || len(files) == 0 {
+		return time.Time{}, err
+	}
+
+	h, err := peekHeader(ctx, s.Directory, files[len(files)-1].Name)
+	return h.Created, err
+}
+
 // Run follows the schedule until ctx ends.
 func (s *Schedule) Run(ctx context.Context) {
 	for {

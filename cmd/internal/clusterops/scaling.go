@@ -52,7 +52,7 @@ func (s *Service) survey(ctx context.Context) survey {
 			out.unsettled = fmt.Sprintf("%s is unhealthy", name)
 		}
 		r := roles[d.GetNode()]
-		if slices.Contains(r, RoleGateway) {
+		if servesClients(r, d) {
 			api = append(api, d)
 		}
 		if slices.Contains(r, RoleHost) {
@@ -87,6 +87,12 @@ func (s *Service) survey(ctx context.Context) survey {
 	}
 	out.groups[scaling.VectorSearch] = search
 	return out
+}
+
+// servesClients reports whether a node counts for the API's load. A gateway that only writes backups does not: idle, it
+// would hide an overload of the others, and its backups would pass for requests.
+func servesClients(roles []string, d *nodev1.NodeDescription) bool {
+	return slices.Contains(roles, RoleGateway) && d.GetBackupDuty() != nodev1.BackupDuty_BACKUP_DUTY_DEDICATED
 }
 
 // sumReadings aggregates the load of a group's nodes. If calls and seconds are set, it computes their mean

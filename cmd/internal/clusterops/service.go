@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/storeapi"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
 )
@@ -59,6 +60,7 @@ type Config struct {
 	AuditRetention   time.Duration
 	StoreConnections int
 	UsesQdrant       bool
+	BackupDuty       nodev1.BackupDuty
 }
 
 // Service answers the operators' requests on one node. It is safe for concurrent use.

@@ -18,6 +18,7 @@ func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 	d.Builds = s.cfg.Grains.Builds(maxBuildsReported)
 	d.FailingGrains, _ = s.FailingGrains()
 	d.Problems = append(d.Problems, s.modelProblems()...)
+	d.BackupDuty = s.cfg.BackupDuty
 	d.Resources = s.describeResources()
 	d.Healthy = len(d.GetProblems()) == 0
 

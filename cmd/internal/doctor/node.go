@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
@@ -23,6 +24,7 @@ const defaultProfileSeconds = 5
 // Node is what one running node contributes to a diagnosis.
 type Node struct {
 	Checks   func() []Check
+	Backups  func(context.Context) *nodev1.BackupView
 	Config   any
 	Redactor Redactor
 	Errors   *ErrorLog
@@ -32,13 +34,29 @@ type Node struct {
 // Serve runs the node's checks, or returns the requested file of the support bundle.
 func (n Node) Serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis {
 	if req.GetFile() == nil {
-		return &nodev1.NodeDiagnosis{Findings: Run(ctx, n.Checks(), n.Redactor)}
+		return n.diagnose(ctx, req.GetOnlyBackups())
 	}
 	var file bytes.Buffer
 	if err := n.writeFile(ctx, &file, req.GetFile()); err != nil {
 		return &nodev1.NodeDiagnosis{Failure: err.Error()}
 	}
 	return &nodev1.NodeDiagnosis{File: file.Bytes()}
+}
+
+func (n Node) diagnose(ctx context.Context, onlyBackups bool) *nodev1.NodeDiagnosis {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+
+	// The listing runs beside the checks, so that an unreachable bucket delays the answer only once.
+	out := &nodev1.NodeDiagnosis{}
+	var listing sync.WaitGroup
+	listing.Go(func() { out.Backups = n.Backups(ctx) })
+
+	if !onlyBackups {
+		out.Findings = Run(ctx, n.Checks(), n.Redactor)
+	}
+	listing.Wait()
+	return out
 }
 
 func (n Node) writeFile(ctx context.Context, w io.Writer, req *v1.GetDiagnosticFileRequest) (err error) {

@@ -21,6 +21,7 @@ import (
 type Service struct {
 	Self     string // this node's name
 	Shared   bool   // the store is PostgreSQL, which other nodes may share
+	IsDev    bool   // this is a development server, which needs no backups
 	Cluster  operator.Cluster
 	Tenants  operator.TenantDirectory
 	Redactor Redactor
@@ -39,10 +40,13 @@ func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.Di
 	versions := s.Versions()
 	nodes := slices.Sorted(maps.Keys(versions))
 	results := make([][]*v1.Finding, len(nodes)+1)
+	backups := make([]nodeBackups, len(nodes))
+
 	var asking sync.WaitGroup
 	for i, node := range nodes {
-		asking.Go(func() { results[i] = s.diagnoseNode(ctx, node) })
+		asking.Go(func() { results[i], backups[i] = s.diagnoseNode(ctx, node) })
 	}
+
 	checks := []Check{
 		{"health", "no problems", s.checkHealth},
 		{"limits", "no tenant is near a limit", s.checkLimits},
@@ -58,10 +62,13 @@ func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.Di
 	}
 	results[len(nodes)] = Run(ctx, checks, s.Redactor)
 	asking.Wait()
+
+	// These checks compare the nodes' answers.
+	results = append(results, Run(ctx, s.backupChecks(backups), s.Redactor))
 	return &v1.DiagnoseResponse{Findings: merge(slices.Concat(results...)), Versions: versions}, ctx.Err()
 }
 
-func (s *Service) diagnoseNode(ctx context.Context, node string) []*v1.Finding {
+func (s *Service) diagnoseNode(ctx context.Context, node string) ([]*v1.Finding, nodeBackups) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout+dialTimeout)
 	defer cancel()
 	diagnosis, err := s.Ask(ctx, node, &nodev1.DiagnoseNode{})
@@ -75,7 +82,7 @@ func (s *Service) diagnoseNode(ctx context.Context, node string) []*v1.Finding {
 	for _, f := range r.findings {
 		f.Nodes = []string{node}
 	}
-	return r.findings
+	return r.findings, backupsOf(node, diagnosis)
 }
 
 func isEarlierRelease(err error) bool {

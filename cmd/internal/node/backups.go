@@ -5,12 +5,17 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/storeops"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/sealed"
@@ -40,7 +45,36 @@ const (
 	defaultLedgerEvery = time.Hour
 )
 
+// These are variables and not settings, because earlier releases refuse a configuration file with unknown settings, and
+// all nodes may share that file during an upgrade.
+const (
+	// backupExternalEnv declares that the store is backed up by other means, such as WAL archiving.
+	backupExternalEnv = "GRANARY_BACKUP_EXTERNAL"
+	// backupDedicatedEnv declares that a gateway is there for backups, and gets no requests from clients.
+	backupDedicatedEnv = "GRANARY_BACKUP_DEDICATED"
+)
+
+func isSwitchedOn(variable string) bool {
+	on, _ := strconv.ParseBool(os.Getenv(variable)) // anything else is off
+	return on
+}
+
+// schedulesBackups is false for a worker, which may vanish with its disk.
+func (c *Completed) schedulesBackups() bool { return c.Backup.Directory != "" && !c.isWorkerOnly() }
+
+func (c *Completed) backupDuty() nodev1.BackupDuty {
+	switch {
+	case !c.schedulesBackups():
+		return nodev1.BackupDuty_BACKUP_DUTY_NONE
+	case c.isDedicatedToBackups:
+		return nodev1.BackupDuty_BACKUP_DUTY_DEDICATED
+	}
+	return nodev1.BackupDuty_BACKUP_DUTY_SCHEDULES
+}
+
 func (c *Completed) checkBackup() error {
+	c.hasExternalBackups, c.isDedicatedToBackups = isSwitchedOn(backupExternalEnv), isSwitchedOn(backupDedicatedEnv)
+
 	b := &c.Backup
 	b.Every, b.Keep = cmp.Or(b.Every, defaultBackupEvery), cmp.Or(b.Keep, defaultBackupKeep)
 	b.LedgerEvery = cmp.Or(b.LedgerEvery, defaultLedgerEvery)
@@ -102,12 +136,12 @@ func (c *Completed) newBackupClient(cfg s3.Config) (*s3.Client, error) {
 
 // startBackups starts the schedule. A paused copy writes no backups, because it may have the
 // original's directory and would evict its backups.
-func (n *Node) startBackups(context.Context) error {
+func (n *Node) startBackups(ctx context.Context) error {
 	if err := os.RemoveAll(n.stagingDir()); err != nil { // left by a process that was killed
 		return err
 	}
 	c := n.cfg.Backup
-	if c.Directory == "" || n.cfg.isWorkerOnly() { // a worker may vanish with its disk
+	if !n.cfg.schedulesBackups() {
 		return nil
 	}
 	owner := n.bucket.Store.ClusterID()
@@ -144,9 +178,39 @@ func (n *Node) startBackups(context.Context) error {
 	n.ledgers.Store(ledgers)
 	n.spawn("ledgers", ledgers.Run)
 
+	var endBackups context.CancelFunc
+	n.backupsEnded, endBackups = context.WithCancel(context.WithoutCancel(ctx))
+	n.push("backups for other nodes", func(context.Context) error { endBackups(); return nil })
+
 	n.schedule.Store(s)
 	n.spawn("backups", s.Run)
 	return n.metrics.Backups(c.Every, s.Status)
+}
+
+// runBackupForPeer serves "granary backup run" for a node that schedules no backups.
+func (n *Node) runBackupForPeer(ctx context.Context, req *v1.RunBackupRequest) *nodev1.BackupOutcome {
+	notRunning := &nodev1.BackupOutcome{Error: grain.ErrorCodec{}.Encode(apierror.Errorf(
+		apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"Node %s, which writes the backups, is starting or stopping. Try again.", n.cfg.Node))}
+
+	// Other nodes can call before the start has finished. The schedule is among its last steps.
+	if n.schedule.Load() == nil {
+		return notRunning
+	}
+
+	// A stopping node waits for the calls of other nodes, and a backup may take hours.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.backupsEnded, cancel)()
+
+	result, err := n.backups().Run(ctx, req.GetFull())
+	switch {
+	case err == nil:
+		return &nodev1.BackupOutcome{Result: result}
+	case ctx.Err() != nil:
+		return notRunning
+	}
+	return &nodev1.BackupOutcome{Error: grain.ErrorCodec{}.Encode(err)}
 }
 
 // stagingDir holds the backups that are being restored into this server.
@@ -187,7 +251,7 @@ func (c *Completed) abandonedStoreError() error {
 
 // backups returns the service that writes and restores this node's backups.
 func (n *Node) backups() *storeops.Backups {
-	return &storeops.Backups{
+	b := &storeops.Backups{
 		Node:        n.cfg.Node,
 		Header:      n.cfg.backupHeader(),
 		Gate:        n.gate,
@@ -205,6 +269,11 @@ func (n *Node) backups() *storeops.Backups {
 		KeyPepper:   n.pepper,
 		DefaultTier: n.tier,
 	}
+
+	if n.cfg.isCluster() {
+		b.RunElsewhere = n.clusterOps.RunBackup
+	}
+	return b
 }
 
 // backupHeader returns what all backups of this node say about their origin.

@@ -260,6 +260,9 @@ type Completed struct {
 	bucketKeys s3.CredentialSource
 	backupKeys s3.CredentialSource // nil: backups use the store of source files
 
+	hasExternalBackups   bool // from GRANARY_BACKUP_EXTERNAL
+	isDedicatedToBackups bool // from GRANARY_BACKUP_DEDICATED
+
 	metricsByDefault bool // metrics.listen was not set
 
 	tracing   *otlp.Config // nil: there are no traces

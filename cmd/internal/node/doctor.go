@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
@@ -93,6 +95,7 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	out = append(out, doctor.Revival(store))
 	add(inBucket, bucketCheck(c.newBackupClient, "backups", backupBucket, backupPrefix))
 	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory, nil))
+	add(!inBucket && c.schedulesBackups(), doctor.BackupFolder(c.Backup.Directory, c.Data))
 	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.redis))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
 	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))
@@ -154,6 +157,7 @@ func (d diagnostics) service() *doctor.Service {
 	return &doctor.Service{
 		Self:     n.cfg.Node,
 		Shared:   n.cfg.isCluster(),
+		IsDev:    n.cfg.Dev,
 		Cluster:  n.clusterOps,
 		Tenants:  storeops.Tenants{Store: n.store},
 		Redactor: n.cfg.redactor(),
@@ -170,6 +174,7 @@ func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev
 	n := d.n
 	node := doctor.Node{
 		Checks:   d.checks,
+		Backups:  d.viewBackups,
 		Config:   n.cfg.Config,
 		Redactor: n.cfg.redactor(),
 		Errors:   n.inherited.errors,
@@ -208,6 +213,23 @@ func (d diagnostics) checks() []doctor.Check {
 		}
 	}
 	return out
+}
+
+func (d diagnostics) viewBackups(ctx context.Context) *nodev1.BackupView {
+	view := &nodev1.BackupView{External: d.n.cfg.hasExternalBackups}
+	if d.n.cfg.schedulesBackups() {
+		view.Directory = d.n.cfg.Backup.Directory
+	}
+
+	// Another check reports a directory that cannot be read.
+	if schedule := d.n.schedule.Load(); schedule != nil {
+		newest, err := schedule.PeekNewest(ctx)
+		view.Listed = err == nil
+		if !newest.IsZero() {
+			view.Newest = timestamppb.New(newest)
+		}
+	}
+	return view
 }
 
 func (d diagnostics) versions() map[string]string {

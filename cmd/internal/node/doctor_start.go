@@ -31,6 +31,9 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 	if c.Dev && c.hasRole(clusterops.RoleGateway) {
 		checks = append(checks, c.devTokenCheck())
 	}
+	if !c.Dev && !c.schedulesBackups() {
+		checks = append(checks, doctor.UnscheduledBackups(c.isCluster(), c.hasExternalBackups))
+	}
 	if !c.isCluster() {
 		checks = append(checks, doctor.EmbeddedStore(store))
 	} else if embedded.Exists(c.Data) {

@@ -231,6 +231,7 @@ func (n *Node) newCluster() (*cluster.Node, error) {
 		DrainTimeout: grainsStopTimeout,
 		DropCache:    n.dropCache,
 		Diagnose:     diagnostics{n}.serve,
+		RunBackup:    n.runBackupForPeer,
 		Logger:       n.log,
 		Tracer:       n.tracer,
 	})
@@ -281,5 +282,6 @@ func (n *Node) newClusterOps() *clusterops.Service {
 		AuditRetention:   n.cfg.Audit.Keep,
 		StoreConnections: n.cfg.StoreConnections,
 		UsesQdrant:       n.cfg.Qdrant.URL != "",
+		BackupDuty:       n.cfg.backupDuty(),
 	})
 }

@@ -63,16 +63,17 @@ type Node struct {
 	breakers    *breaker.Set
 
 	// The store, from its top layer down.
-	store      Store
-	sealed     *sealed.Store
-	bucket     storeops.Bucket
-	database   *postgres.Store       // nil: the store is embedded
-	isDiskFull func() bool           // nil with PostgreSQL
-	shrink     func(context.Context) // empties the store's caches; nil with PostgreSQL
-	format     clusterops.Format
-	tier       settings.Tier                   // of tenants without one of their own
-	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
-	ledgers    atomic.Pointer[backup.Ledgers]
+	store        Store
+	sealed       *sealed.Store
+	bucket       storeops.Bucket
+	database     *postgres.Store       // nil: the store is embedded
+	isDiskFull   func() bool           // nil with PostgreSQL
+	shrink       func(context.Context) // empties the store's caches; nil with PostgreSQL
+	format       clusterops.Format
+	tier         settings.Tier                   // of tenants without one of their own
+	schedule     atomic.Pointer[backup.Schedule] // nil without backup.directory
+	backupsEnded context.Context                 // ends when the node stops; set before schedule
+	ledgers      atomic.Pointer[backup.Ledgers]
 
 	// Models.
 	llms        llms

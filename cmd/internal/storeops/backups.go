@@ -36,8 +36,10 @@ type Backups struct {
 	StagingDir string                  // holds uploaded backups while they are restored
 	Schedule   func() *backup.Schedule // returns nil without backup.directory
 	Ledgers    func() *backup.Ledgers  // likewise
-	IsPaused   func() bool
-	Revivals   storeapi.RevivalStore
+	// RunElsewhere has another node write the next scheduled backup. It is nil on a single node.
+	RunElsewhere func(ctx context.Context, full bool) (*v1.RunBackupResponse, error)
+	IsPaused     func() bool
+	Revivals     storeapi.RevivalStore
 
 	// The layers of the store, from the top. Backups read below encryption, and restores write above it.
 	Store  Store
@@ -74,6 +76,8 @@ func (b *Backups) Backup(ctx context.Context, to io.Writer, ledger bool) error {
 // Run implements operator.Backups.
 func (b *Backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error) {
 	switch {
+	case b.Schedule() == nil && b.RunElsewhere != nil:
+		return b.RunElsewhere(ctx, full)
 	case b.Schedule() == nil:
 		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled,
 			"Node %s has no backup.directory. Set it, or use granary backup create.", b.Node)
