@@ -82,6 +82,10 @@ test-short: test ## The same as make test
 test-kubernetes: ## Run the tests against a real Kubernetes API server, and build it if it is missing
 	@deploy/kubernetes.sh
 
+.PHONY: test-deploy
+test-deploy: build ## Follow the guides with the last commit's image, Compose file and chart, on a real engine and kubelet; needs root
+	@deploy/containers/run.sh
+
 .PHONY: demo
 demo: build ## Ingest the Go documentation on this machine, search it, and print the throughput
 	$(GO) run ./cmd/dev/demo -granary ./bin/granary

@@ -159,7 +159,7 @@ smaller_runs() {
 # in_process_packages lists the slowest first, so that none is left running alone at the end.
 in_process_packages() {
 	packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/{postgres,sealed,backup} \
-		./cmd/granary ./actors ./internal/pipeline/{transcribe,ocr,sandbox} ./... | grep -vE '/deploy/(e2e|acceptance)$'
+		./cmd/granary ./actors ./internal/pipeline/{transcribe,ocr,sandbox} ./... | grep -vE '/deploy/(e2e|acceptance|containers)$'
 }
 
 # The driver of key services and the autoscaler are modules of their own.
@@ -191,6 +191,14 @@ deployments() {
 		echo "FAIL the guides with the Debian package" | tee -a "$log" "$results/failed"
 }
 
+# containers is make test-deploy. Where that cannot run, it says why, and ends with status 77.
+containers() {
+	local status=0
+	deploy/containers/run.sh 2>&1 | tee -a "$log" || status=$?
+	[ "$status" -eq 0 ] || [ "$status" -eq 77 ] || touch "$results/failed"
+	touch "$TEST_EVENTS/containers" # its tests print their own results
+}
+
 # long_part runs a part of the long tier. Where one part picks tests by name, another skips the same names, so that a
 # new test always belongs to a part.
 long_part() {
@@ -204,7 +212,7 @@ long_part() {
 	others=$(in_process_packages | grep -vFx -e "$nodes" -e "$combinations")
 
 	# The end-to-end tests check the resident memory of servers.
-	[[ $1 =~ ^(browser|clusters|end-to-end|deployments)$ ]] || trade_memory_for_speed
+	[[ $1 =~ ^(browser|clusters|end-to-end|deployments|containers)$ ]] || trade_memory_for_speed
 
 	case $1 in
 	core) short_tier ;;
@@ -218,6 +226,7 @@ long_part() {
 	clusters) run "$e2e" -count 1 -parallel 6 -run "$clusters" ;;
 	end-to-end) run "$e2e" -count 1 -parallel 6 -skip "$browser|$clusters" ;;
 	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
+	containers) [ -n "${PACKAGES:-}" ] || containers ;;
 
 	overlaps) run "$combinations" -skip "$sequences" ;;
 	sequences-embedded-1) run "$combinations" -run "$sequences/embedded/[0-4]$" ;; # by the last digit of the seed

@@ -47,7 +47,7 @@ func TestTheComposeGuide_H2_H5(t *testing.T) {
 		sed -i -E 's|^# (backup:\|  directory: /var/backups)|\1|' granary.yaml
 		./setup.sh --start`)
 	r.await(inFolder + "docker compose exec -T n3 granary model list | grep granite")
-	r.await(inFolder + "docker compose exec -T n2 granary backup list --config /etc/granary/granary.yaml | grep '\\.backup'")
+	r.await(inFolder + "docker compose exec -T n2 granary backup list | grep '\\.backup'")
 	if backups := r.run(inFolder + "ls backups/*.backup"); strings.Count(backups, "\n") != 1 {
 		t.Errorf("three nodes wrote the backups\n%s", backups)
 	}

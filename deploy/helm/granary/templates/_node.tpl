@@ -97,6 +97,8 @@ spec:
         - {name: GRANARY_BACKUP_EXTERNAL, value: "1"}
         {{- end }}
         {{- if $isBackup }}
+        # It serves no clients, so Granary's autoscaler must not count it as a gateway.
+        - {name: GRANARY_BACKUP_DEDICATED, value: "1"}
         # For `granary backup list` and `granary backup restore`.
         - {name: GRANARY_CONFIG, value: /etc/granary/config/granary.yaml}
         {{- with $v.bucket }}
