@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -118,16 +119,39 @@ func (w *blobWriter) flush() error {
 			           VALUES ($1, $2, false, 0, '', 0) RETURNING tenant, id)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`
 	}
-	rows, err := execOn(w.ctx, w.s.bulk.forTenant(w.tenant), query, w.tenant, w.id, w.parts, w.part)
-	if err == nil && rows != 1 {
-		err = errBlobCollected
-	}
-	if err != nil {
+	if err := w.writePart(w.ctx, query, w.tenant, w.id, w.parts, w.part); err != nil {
 		return fmt.Errorf("%w: part of a blob: %w", storeapi.ErrUnavailable, err)
 	}
 	w.parts++
 	w.part = w.part[:0]
 	return nil
+}
+
+// writePart runs a statement that inserts the next part. If the database stops during it, a request waits until it is
+// back. The part's row then shows whether the statement took effect.
+func (w *blobWriter) writePart(ctx context.Context, query string, args ...any) (err error) {
+	pool := w.s.bulk.forTenant(w.tenant)
+
+	outage.Hold(ctx, w.tenant, func() (again bool) {
+		if errors.Is(err, storeapi.ErrInDoubt) {
+			const find = `SELECT EXISTS (SELECT FROM blob_parts WHERE tenant = $1 AND id = $2 AND part = $3)`
+			var isStored bool
+			if queryRowOn(ctx, pool, find, []any{w.tenant, w.id, w.parts}, &isStored) != nil {
+				return true
+			}
+			if isStored {
+				err = nil
+				return false
+			}
+		}
+
+		var rows int64
+		if rows, err = execOn(ctx, pool, query, args...); err == nil && rows != 1 {
+			err = errBlobCollected
+		}
+		return errors.Is(err, storeapi.ErrInDoubt)
+	})
+	return err
 }
 
 var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected",
@@ -170,12 +194,9 @@ func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []
 		head = `INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts)
 			VALUES ($1, $2, true, $5::bigint, $6::text, $7::bytea, $3::bigint + 1) RETURNING tenant, id`
 	}
-	rows, err := execOn(ctx, w.s.bulk.forTenant(w.tenant), `WITH b AS (`+head+`)
+	err := w.writePart(ctx, `WITH b AS (`+head+`)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`,
 		w.tenant, w.id, w.parts, blob(w.part), info.Size, info.SHA256, note)
-	if err == nil && rows != 1 {
-		err = errBlobCollected
-	}
 	w.part = nil
 	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) {
 		w.discard()

@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/outage"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -172,4 +174,48 @@ func dedicatedServer(t *testing.T, opts pgtest.Options) *pgtest.Server {
 		}
 	})
 	return srv
+}
+
+func TestAnUploadWaitsThroughTheLossOfItsConnection_H3(t *testing.T) {
+	url := shared.Database(t)
+	s := openAt(t, url)
+	holder, err := pgx.Connect(t.Context(), url)
+	check(t, err)
+	t.Cleanup(func() { _ = holder.Close(context.Background()) })
+
+	admit := func(context.Context, string) (func(), bool) { return func() {}, true }
+	outages := outage.New(outage.Config{Wait: time.Minute, DatabaseDownFor: func() time.Duration { return 0 }}, admit)
+	ctx := outages.In(t.Context())
+
+	// The first statement to be cut off is the commit of a small blob, or a part of a large one.
+	for _, size := range []int{10, blobPart + 10} {
+		_, err = holder.Exec(t.Context(), "BEGIN; LOCK blob_parts")
+		check(t, err)
+
+		var info storeapi.BlobInfo
+		result := make(chan error, 1)
+		go func() {
+			w, err := s.CreateBlob(ctx, "acme")
+			if err == nil {
+				_, _ = w.Write(make([]byte, size)) // the commit repeats its error
+				info, err = w.Commit(ctx)
+			}
+			result <- err
+		}()
+
+		for isCut := false; !isCut; {
+			check(t, holder.QueryRow(t.Context(), `
+				SELECT count(pg_terminate_backend(pid)) > 0 FROM pg_locks
+				WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))`).Scan(&isCut))
+		}
+		_, err = holder.Exec(t.Context(), "ROLLBACK")
+		check(t, err)
+		check(t, <-result)
+
+		var stored int
+		const sum = "SELECT sum(length(data)) FROM blob_parts WHERE id = $1"
+		if check(t, holder.QueryRow(t.Context(), sum, info.ID).Scan(&stored)); stored != size {
+			t.Errorf("%d of %d bytes are stored", stored, size)
+		}
+	}
 }
