@@ -143,7 +143,7 @@ func TestInDoubtCommitOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 				start := time.Now()
 				h.fail(storeapi.ErrInDoubt)
 				wantInDoubt(t, "the write", (<-doubtful).err)
-				if took := time.Since(start); took > 6*time.Second {
+				if took := time.Since(start); took > 9*time.Second {
 					t.Errorf("it took %v", took)
 				}
 				a.faults.on("Acquire", nil)

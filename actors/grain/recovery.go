@@ -12,7 +12,10 @@ import (
 // whatever is not in the journal by then can never be applied.
 
 const (
-	recoveryTimeout    = 5 * time.Second // bounds the callers' wait
+	// recoveryTimeout bounds the callers' wait. It is the default of cluster.outage_wait, so that a write which a
+	// restart of the database interrupts gets its outcome.
+	recoveryTimeout = 8 * time.Second
+
 	recoveryRetryDelay = 150 * time.Millisecond
 )
 
