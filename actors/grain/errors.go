@@ -84,8 +84,35 @@ func commitError(err error) error {
 	if errors.Is(err, storeapi.ErrFull) {
 		return apierror.StoreFullError()
 	}
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-		"the store is unavailable and nothing was changed; try again").After(time.Second)
+
+	const message = "the store is unavailable and nothing was changed; try again"
+	if errors.Is(err, storeapi.ErrUnavailable) {
+		return OutageError(message)
+	}
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, message).After(time.Second)
+}
+
+// unappliedKey is the metadata that marks an OutageError. Unlike a type, it reaches the caller on another node.
+const unappliedKey = "unapplied"
+
+// OutageError is the error of a call that changed nothing because the store is down. Unlike with [TryAgain], the
+// cluster does not repeat the call, because it must fail at once in a long outage. See [CutUnapplied].
+func OutageError(message string) error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s", message).
+		After(time.Second).With(unappliedKey, "true")
+}
+
+// CutUnapplied reports whether a grain's error says that an outage of the store kept the call from changing anything.
+// It returns the error without that mark, which holds only for this call: its caller may have changed something.
+func CutUnapplied(err error) (isUnapplied bool, unmarked error) {
+	e, ok := errors.AsType[*apierror.Error](err)
+	if !ok || e.Metadata[unappliedKey] == "" {
+		return false, err
+	}
+
+	plain := *e // the calls of one commit share e
+	plain.Metadata = nil
+	return true, &plain
 }
 
 // loadError converts a failed load into the caller's error.
@@ -96,8 +123,7 @@ func loadError(err error) error {
 	case errors.Is(err, storeapi.ErrFull):
 		return apierror.StoreFullError()
 	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-			"the store is unavailable; try again").After(time.Second)
+		return OutageError("the store is unavailable; try again")
 	}
 	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal,
 		"the resource cannot be loaded; ask an operator to check the server log")

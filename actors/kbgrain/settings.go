@@ -9,7 +9,6 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/offload"
-	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -161,9 +160,9 @@ func (s *tenantSettings) receive(m *settingsMsg) {
 	s.Tell(&wakeMsg{})
 }
 
+// settingsUnavailable is the error of calls that wait for the settings, which they do before they decide anything.
 func settingsUnavailable() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-		"the tenant's settings cannot be read; try again").After(time.Second)
+	return grain.OutageError("the tenant's settings cannot be read; try again")
 }
 
 // set stores settings, unless newer ones are cached.

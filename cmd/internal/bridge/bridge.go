@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/outage"
@@ -28,15 +29,32 @@ type Bridge struct {
 // Connect sets the cluster. Call it once, before the first grain is activated.
 func (b *Bridge) Connect(node *cluster.Node) { b.node = node }
 
-// Ask implements rpc.Grains and grain.Asker. A request's call is held through a short outage if it may be resent.
+// Ask implements rpc.Grains and grain.Asker. A request's call is held through a short outage if it may be resent, or
+// has certainly changed nothing.
 func (b *Bridge) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	to := cluster.Identity{Kind: kind, Tenant: tenant, ID: id}
+	ask := func() (proto.Message, error) { return b.ask(ctx, to, m) }
 	if !actors.MayResend(m) {
-		return b.ask(ctx, to, m)
+		return resendIfUnapplied(ctx, tenant, ask)
 	}
 
 	ctx = cluster.WithSafe(ctx)
-	return resendThroughOutage(ctx, tenant, func() (proto.Message, error) { return b.ask(ctx, to, m) })
+	return resendThroughOutage(ctx, tenant, ask)
+}
+
+// resendIfUnapplied repeats a call that must not be applied twice, such as a write without an idempotency key. After
+// an outage, its grain's node may get back to the database later than this one.
+func resendIfUnapplied(
+	ctx context.Context,
+	tenant string,
+	ask func() (proto.Message, error),
+) (reply proto.Message, err error) {
+	outage.Hold(ctx, tenant, func() (isUnapplied bool) {
+		reply, err = ask()
+		isUnapplied, err = grain.CutUnapplied(err)
+		return isUnapplied
+	})
+	return reply, err
 }
 
 // resendThroughOutage repeats a call that its grain could not serve. What a grain has decided is in its reply, and is
@@ -49,6 +67,7 @@ func resendThroughOutage(
 	var inDoubt error
 	outage.Hold(ctx, tenant, func() bool {
 		reply, err = ask()
+		_, err = grain.CutUnapplied(err)
 		if apierror.Is(err, apierror.ReasonInDoubt) {
 			inDoubt = err
 			return true

@@ -38,5 +38,6 @@ func (r ReplicaNetwork) AskReplica(
 	}
 
 	reply, _ := out.(*nodev1.KnowledgeBaseReply)
+	_, err = grain.CutUnapplied(err)
 	return reply, toAPIError(err)
 }
