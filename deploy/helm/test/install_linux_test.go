@@ -33,8 +33,9 @@ func documented(t *testing.T, heading string) []string {
 	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var blocks []string
-	for _, b := range regexp.MustCompile("(?s)```\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, b[1])
+	for _, b := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(section, -1) {
+		// No pod ever becomes ready here, because only the test runs their containers.
+		blocks = append(blocks, strings.ReplaceAll(b[1], " --wait --timeout 15m", ""))
 	}
 	return blocks
 }
@@ -65,7 +66,7 @@ func newShell(t *testing.T, c *kube.Cluster) *shell {
 		filepath.Join(s.path, "kubectl"): tool(t, "kubectl"),
 		filepath.Join(s.path, "helm"):    tool(t, "helm"),
 		filepath.Join(s.dir, "deploy"):   filepath.Join(root, "deploy"),
-		filepath.Join(s.dir, "docs"):     filepath.Join(root, "docs"),
+		filepath.Join(s.dir, "examples"): filepath.Join(root, "examples"),
 	} {
 		if err := os.Symlink(to, link); err != nil {
 			t.Fatal(err)
@@ -174,12 +175,11 @@ func TestTheDocumentedCommandsInstallACluster_H1_L4(t *testing.T) {
 	c := kube.Start(t)
 	define(t, c)
 	s := newShell(t, c)
-	install := documented(t, "Install")
-	if len(install) != 3 {
-		t.Fatalf("%d blocks of commands below Install", len(install))
+	install := documented(t, "Install for production")
+	if len(install) != 2 {
+		t.Fatalf("%d blocks of commands below Install for production", len(install))
 	}
 	s.do(install[1]) // the first one is about the operator, which is not here
-	s.do(install[2])
 
 	k := &kubelet{T: t, api: c, program: filepath.Join(s.path, "granary")}
 	k.database()
@@ -197,20 +197,16 @@ func TestTheDocumentedCommandsInstallACluster_H1_L4(t *testing.T) {
 		k.awaitReady(p)
 	}
 
-	first := documented(t, "First steps")
-	if len(first) != 2 || !strings.HasPrefix(first[0], "kubectl port-forward") {
-		t.Fatalf("First steps are %q", first)
-	}
-	example := strings.Replace(first[1], "http://127.0.0.1:8080", "http://"+gateway.address("api"), 1)
-	out := s.do(example)
-	if !strings.Contains(out, "memory-high.md") {
-		t.Errorf("the answer does not cite the runbook:\n%s", out)
+	_, example, _ := strings.Cut(documented(t, "Try it")[0], "&\n") // after kubectl port-forward
+	out := s.do("export GRANARY_SERVER=http://" + gateway.address("api") + "\n" + example)
+	if !strings.Contains(out, "Unused days") {
+		t.Errorf("the search does not find the passage:\n%s", out)
 	}
 	if qdrant.Points() == 0 {
 		t.Error("no vector is in Qdrant")
 	}
 	if nodes := s.do(
-		"granary cluster nodes --server http://" + gateway.address("api") + " --token-file operator-token",
+		"granary cluster nodes --server http://" + gateway.address("api") + " --token-file keys/operator-token",
 	); !strings.Contains(
 		nodes,
 		"granary-host-1",

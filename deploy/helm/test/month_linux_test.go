@@ -81,7 +81,8 @@ func installRelease(t *testing.T) *liveRelease {
 	r := &liveRelease{shell: newShell(t, c), around: startSurroundings(t, "first-password")}
 	r.kubelet = &kubelet{T: t, api: c, program: filepath.Join(r.shell.path, "granary")}
 
-	r.shell.do(documented(t, "Install")[1])
+	createKeys, _, _ := strings.Cut(documented(t, "Install for production")[1], "\n")
+	r.shell.do(createKeys)
 	r.shell.do("granary token issue --key-file keys/signing.key --tenant acme --role admin > token")
 	r.storeSecrets()
 	r.shell.do("helm install granary deploy/helm/granary -n granary -f " + valuesFile(t, r.around.values()))

@@ -16,6 +16,16 @@ import (
 // changedInAnyRelease matches the fields that follow the version, the alerts and the dashboards.
 const changedInAnyRelease = `helm.sh/chart$|kubernetes.io/version$|checksum/config$|^/PrometheusRule|-dashboard-`
 
+// changedAfter080 matches the fields that differ on purpose from all releases up to 0.8.0.
+const changedAfter080 = `|/volumes/config/configMap/name$|^/ConfigMap/granary/(immutable|metadata/(name|annotations/.*))$` +
+	`|/env/GRANARY_BACKUP_EXTERNAL/` +
+	// An empty pod of Qdrant joins the others, and a repair asks for its peers.
+	`|/containers/qdrant/(command|args|startupProbe|env/(SELF|PODS|QDRANT__STORAGE__COLLECTION__SHARD_NUMBER))/` +
+	`|^/NetworkPolicy/granary-(qdrant|nodes)/spec/(ingress|egress)/\d+/ports/[12]/port$`
+
+// configHash is the end of the name of a ConfigMap with the nodes' configuration.
+var configHash = regexp.MustCompile(`-config-[0-9a-f]{10}$`)
+
 // releasedChart is the chart of a release.
 type releasedChart struct {
 	commit string
@@ -28,7 +38,7 @@ type releasedChart struct {
 func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 	t.Run("0.6.0", releasedChart{
 		commit: "604a1138",
-		changed: regexp.MustCompile(changedInAnyRelease +
+		changed: regexp.MustCompile(changedInAnyRelease + changedAfter080 +
 			// Secrets became files.
 			`|/env/GRANARY_(REDIS_PASSWORD|QDRANT_API_KEY|STORE_FILE)/|/(password|api_key)_file$` +
 			`|/items/(redis-password|qdrant-api-key)/|/volume(s|Mounts)/store/` +
@@ -38,13 +48,13 @@ func TestReleasedValuesKeepTheirMeaning_H1(t *testing.T) {
 
 	t.Run("0.7.0", releasedChart{
 		commit:  "bc0ef38d",
-		changed: regexp.MustCompile(changedInAnyRelease),
+		changed: regexp.MustCompile(changedInAnyRelease + changedAfter080),
 		lacks:   []string{withSlack},
 	}.compare)
 
 	t.Run("0.8.0", releasedChart{
 		commit:  "4a5a6428",
-		changed: regexp.MustCompile(changedInAnyRelease),
+		changed: regexp.MustCompile(changedInAnyRelease + changedAfter080),
 	}.compare)
 }
 
@@ -77,7 +87,7 @@ func (r releasedChart) compare(t *testing.T) {
 
 	files := map[string]string{"a copy of all defaults": string(defaults)}
 	for name, values := range installations {
-		if !slices.Contains(r.lacks, name) {
+		if !slices.Contains(r.lacks, name) && name != onALaptop && name != withBackups {
 			files[name] = values
 		}
 	}
@@ -104,7 +114,7 @@ func renderFields(t *testing.T, chart, values string) fields {
 	t.Helper()
 	all := fields{}
 	for _, m := range renderChart(t, chart, values) {
-		all.add(t, "/"+m.kind+"/"+m.name, m.object)
+		all.add(t, "/"+m.kind+"/"+configHash.ReplaceAllString(m.name, ""), m.object)
 	}
 	return all
 }

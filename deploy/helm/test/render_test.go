@@ -28,6 +28,8 @@ const (
 const (
 	inACompany = "in a company's cluster"
 	withSlack  = "with the Slack bot"
+	onALaptop = "with a standalone database and a volume for backups"
+	withBackups = "with backups in a bucket"
 )
 
 // installations are values that people may install with, by what they are for.
@@ -46,6 +48,14 @@ bucket: {url: "https://s3.example.com", name: granary, credentials: aws}
 config: {encryption: {kms_uri: "aws-kms://key"}}
 postgres: {enabled: false, existingSecret: database}
 networkPolicies: {database: {to: [{ipBlock: {cidr: 10.1.2.0/24}}], port: 6432}}
+`,
+	onALaptop: `
+postgres: {standalone: true}
+backup: {volume: {enabled: true, storageClass: slow}}
+config: {backup: {every: 6h}}
+`,
+	withBackups: `
+backup: {bucket: {url: "https://s3.example.com", name: backups, prefix: granary, existingSecret: backup-key}}
 `,
 	"a small cluster": `
 gateway: {autoscaling: {enabled: false}, replicas: 1}

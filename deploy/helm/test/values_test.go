@@ -31,6 +31,8 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 		"postgres: {enabled: false}": {[]string{"need the Secret granary-postgres-app"}, nil},
 		"{image: {tag: 1-complete}, autoscaler: {enabled: true}}": {
 			[]string{"granary:1-complete", "granary-autoscaler:1\n"}, []string{"need the Secret"}},
+		"{image: {repository: example.com/kb, tag: '1'}, autoscaler: {enabled: true}}": {
+			[]string{"example.com/kb-autoscaler:1\n"}, nil},
 		"workers: {enabled: true}": {[]string{`max_connections: "1200"`}, []string{warning}},
 		"{autoscaler: {enabled: true}, workers: {enabled: true}}": {
 			[]string{`max_connections: "1600"`, "shared_buffers: 256MB"}, []string{warning}},
