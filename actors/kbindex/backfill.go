@@ -51,7 +51,7 @@ type backfill struct {
 // startBackfill schedules a pass. If one is running, another follows it.
 func (m *Manager) startBackfill() {
 	ix := m.serving
-	if ix == nil || !ix.ready || ix.Vectors != "" || m.servingModel().Rescorer == nil {
+	if ix == nil || !ix.ready || m.servingModel().Rescorer == nil {
 		return
 	}
 	if ix.backfill.running {

@@ -129,7 +129,7 @@ func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 			Done:     make(chan struct{}),
 		},
 	}
-	if l.model.Rescorer != nil && o.ix.Vectors == "" {
+	if l.model.Rescorer != nil {
 		l.rescored = v.base
 	}
 	go v.load(l, o.last)

@@ -37,6 +37,8 @@ func (m *Manager) HandOverRescoringVectors() error {
 	if k.Exists() != nil || k.Documents.Chunks() == 0 {
 		return nil
 	}
+
+	// Earlier releases computed no rescoring vectors beside an external vector store.
 	if m.servingModel().Rescorer == nil || k.Generations.Serving().Vectors != "" {
 		return nil
 	}

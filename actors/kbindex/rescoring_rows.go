@@ -55,7 +55,7 @@ func isRescorable(d *kb.Document, model *models.Model) bool {
 }
 
 func (l *loader) needsRescoringVectors(d *kb.Document) bool {
-	return l.model.Rescorer != nil && !l.externalVectors && isRescorable(d, l.model)
+	return l.model.Rescorer != nil && isRescorable(d, l.model)
 }
 
 // readRescoringRows returns the stored vectors of some chunks. Damaged ones count as missing, because a search can do

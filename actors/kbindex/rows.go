@@ -76,7 +76,7 @@ func (l *loader) readSmall(ctx context.Context, docs []*kb.Document) (map[*kb.Do
 		case l.needsVectors(d):
 			out[d], vectors[d.Live.Model] = l.segmentDoc(ctx, d, own, rest[:len(own)], rescoring), rest[len(own):]
 		default:
-			out[d] = l.segmentDoc(ctx, d, own, nil, nil)
+			out[d] = l.segmentDoc(ctx, d, own, nil, rescoring)
 		}
 	}
 	return out, nil
