@@ -125,7 +125,7 @@ create_volumes() {
 	YAML
 
 	local name
-	for name in disk-{1..12}; do
+	for name in disk-{1..20}; do
 		mkdir -p "$dir/volumes/$name"
 		cat <<-YAML
 			---

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # stand-ins.sh FOLDER assembles the images that Compose and the chart need beside Granary's, so that no test needs a
 # registry. They have the names of the published images. PostgreSQL, Redis and Prometheus are Debian's builds.
-# Qdrant and Grafana, which Debian and conda-forge lack, are placeholders that only sleep.
+# Qdrant and Grafana, which Debian and conda-forge lack, are placeholders that only sleep. If GRANARY_TEST_QDRANT names
+# an executable, the chart gets that as its Qdrant.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 out=$1
@@ -69,3 +70,13 @@ install -d -o 999 -g 999 -m 700 "$root/var/lib/postgresql/data" "$root/var/run/p
 install deploy/containers/postgres-entrypoint.sh "$root/bin/entrypoint"
 save_image postgres "Entrypoint: [\"/bin/entrypoint\"], Cmd: [\"postgres\"], User: \"999:999\", StopSignal: \"SIGINT\",
 	Env: [\"PATH=$postgres/bin:/bin\", \"PGDATA=/var/lib/postgresql/data\"]" postgres:17
+
+if [ -x "${GRANARY_TEST_QDRANT:-}" ]; then
+	new_image
+	rm -f "$root/bin/grep" # the published image has Debian's
+	install -D "$GRANARY_TEST_QDRANT" "$scratch/qdrant/qdrant"
+	add_programs /bin/bash /bin/grep "$scratch/qdrant/qdrant"
+	mv "$root$scratch/qdrant" "$root"
+	save_image qdrant 'Env: ["PATH=/bin", "RUN_MODE=production", "QDRANT__SERVICE__GRPC_PORT=6334"], WorkingDir: "/qdrant"' \
+		$(tags_of qdrant/qdrant | grep unprivileged)
+fi

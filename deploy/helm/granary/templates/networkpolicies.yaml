@@ -52,9 +52,9 @@ spec:
       to:
         - podSelector: {matchLabels: {{ include "granary.selector" (list . "postgres") | fromYaml | toJson }}}
     {{- end }}
-    {{- range $part, $port := dict "redis" 6379 "qdrant" 6334 }}
+    {{- range $part, $ports := dict "redis" "[{port: 6379}]" "qdrant" "[{port: 6334}, {port: 6333}]" }}
     {{- if (index $.Values $part).enabled }}
-    - ports: [{port: {{ $port }}}]
+    - ports: {{ $ports }}
       to:
         - podSelector: {matchLabels: {{ include "granary.selector" (list $ $part) | fromYaml | toJson }}}
     {{- end }}
@@ -108,15 +108,15 @@ spec:
       {{- include "granary.selector" (list . "qdrant") | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    - ports: [{port: 6334}]
+    - ports: [{port: 6334}, {port: 6333}]
       from:
         - {{ $nodes }}
-    - ports: [{port: 6335}]
+    - ports: [{port: 6335}, {port: 6333}, {port: 6336}] # see files/start-qdrant.sh
       from:
         - podSelector: {matchLabels: {{ include "granary.selector" (list . "qdrant") | fromYaml | toJson }}}
   egress:
     - ports: [{port: 53}, {port: 53, protocol: UDP}]
-    - ports: [{port: 6335}]
+    - ports: [{port: 6335}, {port: 6333}, {port: 6336}] # see files/start-qdrant.sh
       to:
         - podSelector: {matchLabels: {{ include "granary.selector" (list . "qdrant") | fromYaml | toJson }}}
 {{- end }}

@@ -1,6 +1,9 @@
 {{- if .Values.qdrant.enabled }}
 {{- $name := include "granary.name" . }}
 {{- $peers := printf "%s-qdrant-peers" $name }}
+{{- $copies := min .Values.qdrant.replicationFactor .Values.qdrant.replicas }}
+{{- $pods := list }}
+{{- range until (int .Values.qdrant.replicas) }}{{ $pods = append $pods (printf "%s-qdrant-%d.%s" $name . $peers) }}{{ end }}
 {{- $image := include "granary.qdrantImage" . }}
 # Like the volumes, this outlives the release, and tells the next one which version wrote them.
 apiVersion: v1
@@ -46,20 +49,20 @@ spec:
       containers:
         - name: qdrant
           image: {{ $image }}
-          command: [/bin/sh, -c]
-          # The first pod bootstraps the cluster; the others join it.
+          command: [/bin/bash, -c]
           args:
             - |
-              uri="http://$POD_NAME.{{ $peers }}:6335"
-              first="http://{{ $name }}-qdrant-0.{{ $peers }}:6335"
-              if [ "$uri" = "$first" ]; then exec /qdrant/qdrant --uri "$uri"; fi
-              exec /qdrant/qdrant --bootstrap "$first" --uri "$uri"
+              {{- .Files.Get "files/start-qdrant.sh" | nindent 14 }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: SELF, value: "$(POD_NAME).{{ $peers }}"}
+            - {name: PODS, value: {{ join " " $pods | quote }}}
             - {name: QDRANT__CLUSTER__ENABLED, value: "true"}
             - {name: QDRANT__CLUSTER__P2P__PORT, value: "6335"}
-            - {name: QDRANT__STORAGE__COLLECTION__REPLICATION_FACTOR, value: {{ min .Values.qdrant.replicationFactor .Values.qdrant.replicas | quote }}}
+            - {name: QDRANT__STORAGE__COLLECTION__REPLICATION_FACTOR, value: {{ quote $copies }}}
+            # The default is one shard for each pod that has joined by then, and it can never change.
+            - {name: QDRANT__STORAGE__COLLECTION__SHARD_NUMBER, value: {{ quote .Values.qdrant.replicas }}}
             - {name: QDRANT__STORAGE__STORAGE_PATH, value: /qdrant/storage/data}
             - {name: QDRANT__STORAGE__SNAPSHOTS_PATH, value: /qdrant/storage/snapshots}
             - {name: QDRANT_INIT_FILE_PATH, value: /qdrant/storage/.initialized}
@@ -71,6 +74,18 @@ spec:
             - {name: http, containerPort: 6333}
             - {name: grpc, containerPort: 6334}
             - {name: peers, containerPort: 6335}
+          # A new cluster gets no requests until it has enough peers for every copy of its first collection.
+          startupProbe:
+            exec:
+              command:
+                - /bin/bash
+                - -c
+                - |
+                  cd /qdrant/storage/data &&
+                    { [ -n "$(ls collections)" ] || [ "$(grep -o :6335 raft_state.json | wc -l)" -ge {{ $copies }} ]; }
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 43200 # a day; a restart would not bring the other pods back
           livenessProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10
