@@ -67,6 +67,10 @@ func (s *fakeCluster) Resume(context.Context, bool) (*v1.ResumeClusterResponse, 
 	return &v1.ResumeClusterResponse{Resumed: true}, s.note("resume")
 }
 
+func (s *fakeCluster) RepairVectors(_ context.Context, from string) (*v1.RepairVectorsResponse, error) {
+	return &v1.RepairVectorsResponse{}, s.note("repair vectors %q", from)
+}
+
 func (s *fakeCluster) AcknowledgeRewind(context.Context) (int64, error) {
 	return 2, s.note("acknowledge")
 }

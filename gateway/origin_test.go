@@ -71,7 +71,7 @@ var asksNoGrain = []string{
 	"GetFile", "ListFiles", "DownloadFile", "GetAnswer", "DeleteAnswer", "ListNodes", "GetView", "GetPlacement",
 	"ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan",
 	"GetDailyUsage",
-	"InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant",
+	"InvalidateCache", "FinishUpgrade", "ResumeCluster", "RepairVectors", "AcknowledgeRewind", "DrainNode", "RelocateTenant",
 	"Rebalance", "ListDeadLetters", "ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant",
 	"StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket", "RunBackup",
 	"Diagnose", "GetDiagnosticFile", "ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",

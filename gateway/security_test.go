@@ -162,6 +162,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"InvalidateCache":   `{}`,
 		"FinishUpgrade":     `{}`,
 		"ResumeCluster":     `{}`,
+		"RepairVectors":     `{}`,
 		"AcknowledgeRewind": `{}`,
 
 		"WhoAmI":              `{}`,

@@ -178,8 +178,8 @@ tags:
       accept. Any node can answer for the whole cluster.
 
       On a standalone server, methods fail with FAILED_PRECONDITION (CLUSTER_SINGLE_NODE). The
-      exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache, ResumeCluster
-      and the dead letter methods.
+      exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache, ResumeCluster,
+      RepairVectors and the dead letter methods.
 
       For operators.
 paths:
@@ -8251,6 +8251,39 @@ paths:
                 $ref: "#/components/schemas/ResumeClusterResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ClusterService/RepairVectors:
+    post:
+      tags:
+        - ClusterService
+      operationId: repairVectors
+      summary: "Repairs Qdrant for all tenants: writes missing vectors from the store, and then has Qdrant copy the shards that lack replicas"
+      description: |-
+        Repairs Qdrant for all tenants: writes missing vectors from the store, and then has Qdrant copy
+        the shards that lack replicas. A call works for some seconds; repeat it with nextPageToken
+        until that is empty.
+
+        Errors: FAILED_PRECONDITION (VECTOR_STORE_NOT_CONFIGURED), UNAVAILABLE.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RepairVectorsRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RepairVectorsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ClusterService/AcknowledgeRewind:
     post:
       tags:
@@ -9934,6 +9967,11 @@ components:
         removedChunks:
           type: string
           format: int64
+        lost:
+          description: |-
+            A collection that the knowledge base has filled is missing, or was replaced. Until a repair,
+            its searches fall back to keyword search, and its erasures get no receipts.
+          type: boolean
     Chunk:
       description: A chunk of a document.
       type: object
@@ -12646,6 +12684,7 @@ components:
                       - VECTOR_INVALID
                       - VECTOR_OPERATION_LIMIT
                       - VECTOR_REQUIRED
+                      - VECTOR_STORE_NOT_CONFIGURED
                       - WEBHOOK_DISABLED
                       - WEBHOOK_NOT_FOUND
                       - WORKSPACE_EXISTS
@@ -14763,7 +14802,8 @@ components:
             A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
             (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
             CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING,
-            INDEXES_THRASHING or STORE_FULL. Later versions may add values.
+            INDEXES_THRASHING, STORE_FULL, VECTOR_SHARDS_UNAVAILABLE, VECTOR_REPLICAS_DEAD,
+            VECTOR_COPIES_MISSING or VECTORS_LOST. Later versions may add values.
           type: string
         message:
           description: Human-readable description.
@@ -18888,6 +18928,46 @@ components:
       properties:
         conversation:
           $ref: "#/components/schemas/Conversation"
+    RepairVectorsRequest:
+      type: object
+      properties:
+        pageToken:
+          description: The previous response's nextPageToken; empty to begin.
+          type: string
+          maxLength: 1024
+    RepairVectorsResponse:
+      description: What one call has done.
+      type: object
+      properties:
+        nextPageToken:
+          description: Empty when the repair has ended.
+          type: string
+        knowledgeBaseCount:
+          description: Number of knowledge bases in Qdrant that now have all their vectors.
+          type: string
+          format: int64
+        writtenChunks:
+          description: Number of chunks whose vectors were written, and of orphaned ones that were removed.
+          type: string
+          format: int64
+        removedChunks:
+          type: string
+          format: int64
+        unfinished:
+          description: The knowledge base that the call ended in, as TENANT/ID, and how many of its chunks are left.
+          type: string
+        unfinishedChunks:
+          type: string
+          format: int64
+        copyingCount:
+          description: Number of shard replicas that Qdrant is copying.
+          type: string
+          format: int64
+        problems:
+          description: What could not be repaired, each with its remedy.
+          type: array
+          items:
+            type: string
     ReplayBackupSpec:
       description: Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records.
       type: object

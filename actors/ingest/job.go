@@ -42,6 +42,9 @@ type Job struct {
 	Vectors  string           // external vector store; empty: vectors are stored with the chunks only
 	Report   func(any)        // sends a message to the knowledge base
 
+	// RecordWrite tells the knowledge base which collections of the external vector store the job has written.
+	RecordWrite func([]kb.VectorCollection)
+
 	MaxDescriptions int // pictures that the LLM describes; 0: none
 	Vision          Vision
 	OnlyScans       bool // OCR skips illustrations

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/offload"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -28,6 +29,7 @@ func (j *Job) writePoints(ctx context.Context, a storeapi.Attempt, shared bool, 
 		Fence:   j.Fence,
 		Attempt: a,
 		Model:   j.Model.Name(),
+		Record:  j.RecordWrite,
 		shared:  shared,
 	}
 
@@ -45,6 +47,8 @@ type PointWriter struct {
 	Fence   storeapi.Fence
 	Attempt storeapi.Attempt
 	Model   string
+	// Record gets the collections that were written, before Write returns. It may be nil.
+	Record  func([]kb.VectorCollection)
 	shared  bool // another generation uses the attempt too, so its points must not be deleted
 
 	Cleared bool // Write has deleted the attempt's points of all models
@@ -57,6 +61,11 @@ func (w *PointWriter) Write(ctx context.Context, points []storeapi.Point) error 
 			if err := w.writeBatch(ctx, batch); err != nil {
 				return err
 			}
+		}
+
+		// The count comes last, so it fails if the points went to another collection than the one that is recorded.
+		if err := w.recordCollections(ctx, points); err != nil {
+			return err
 		}
 		n, err := w.Store.CountPoints(ctx, w.Attempt, w.Model)
 		if err != nil || n == len(points) || w.shared && n > len(points) {
@@ -77,6 +86,34 @@ func (w *PointWriter) Write(ctx context.Context, points []storeapi.Point) error 
 			return err
 		}
 	}
+}
+
+// recordCollections passes on which collections have some points. A missing one is left out.
+func (w *PointWriter) recordCollections(ctx context.Context, points []storeapi.Point) error {
+	if w.Record == nil {
+		return nil
+	}
+
+	var written []kb.VectorCollection
+	seen := make(map[storeapi.VectorCollection]bool)
+	for _, p := range points {
+		c := storeapi.VectorCollection{Model: w.Model, Space: p.Space, Dims: len(p.Vectors[0])}
+		if seen[c] {
+			continue
+		}
+		seen[c] = true
+
+		var err error
+		if c.ID, err = w.Store.CollectionID(ctx, c); err != nil {
+			return err
+		}
+		if c.ID != "" {
+			written = append(written, kb.VectorCollection(c))
+		}
+	}
+
+	w.Record(written)
+	return nil
 }
 
 // writeBatch verifies the fence and then writes points within [storeapi.VectorWriteTime]. The vector store

@@ -234,6 +234,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 		return
 	}
 	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Generations.UsesVectorStore(), e.activatedAt
+	filled := storeio.FilledByAll(&e.kb.Generations)
 	var garbage kb.Garbage
 	var ids []string
 	for _, d := range e.stillDeleting(batch) {
@@ -248,7 +249,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 			err = e.eraseAnswers(ctx, scope.Tenant, citedNames(fence.Identity.ID, ids)...)
 		}
 		if err == nil && external && len(ids) > 0 {
-			err = e.erasePoints(ctx, scope, activatedAt, ids)
+			err = e.erasePoints(ctx, scope, activatedAt, filled, ids)
 		}
 		return err
 	}, func(err error) {
@@ -387,6 +388,7 @@ func (e *eraser) erasePoints(
 	ctx context.Context,
 	scope storeapi.Scope,
 	activatedAt time.Time,
+	filled storeio.Filled,
 	documents []string,
 ) error {
 	store, err := storeio.RequireVectorStore(e.cfg.Vectors)
@@ -398,10 +400,13 @@ func (e *eraser) erasePoints(
 			return err
 		}
 	}
-	if documents == nil {
-		return store.EraseScopePoints(ctx, scope)
-	}
-	return store.EraseDocumentPoints(ctx, scope, documents)
+
+	return e.verifyAround(ctx, scope, filled, func() error {
+		if documents == nil {
+			return store.EraseScopePoints(ctx, scope)
+		}
+		return store.EraseDocumentPoints(ctx, scope, documents)
+	})
 }
 
 // signReceipt returns the receipt of a finished erasure. document is empty for the whole knowledge base.

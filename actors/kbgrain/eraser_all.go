@@ -6,6 +6,7 @@ import (
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -111,6 +112,10 @@ func (e *eraser) newRemoval() func(context.Context) error {
 	scope, fence, statement := e.scope(), e.Fence(), e.quota.finalStatement()
 	external, activatedAt, searches := e.kb.Generations.UsesVectorStore(), e.activatedAt, e.searchLog.detach()
 	deletedBy := e.registrar.deletedBy()
+
+	// Unrecorded vectors are found by counting them, which a second attempt could not do any more.
+	filled := storeio.Filled{Collections: storeio.FilledByAll(&e.kb.Generations).Collections}
+
 	return func(ctx context.Context) error {
 		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err
@@ -119,7 +124,7 @@ func (e *eraser) newRemoval() func(context.Context) error {
 			return err
 		}
 		if external {
-			if err := e.erasePoints(ctx, scope, activatedAt, nil); err != nil {
+			if err := e.erasePoints(ctx, scope, activatedAt, filled, nil); err != nil {
 				return err
 			}
 		}

@@ -1,21 +1,11 @@
 package kbgrain
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"slices"
-	"time"
 
-	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/actors/ingest"
-	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/vectorcheck"
-	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/storeapi"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // A generation may keep its vectors in an external vector store. Its index then serves keyword search only.
@@ -74,9 +64,10 @@ func (c *collector) sweepOrphans() {
 		// Every listed vector was written by a run that had started by then, so the state knows it now.
 		docs, building := c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
 		scan.Models = c.externalModels()
+		filled := storeio.FilledByAll(&c.kb.Generations)
 		c.tasks.run(func(ctx context.Context) error {
 			scan.Exclude(referencedPoints(docs, building))
-			return scan.Remove(ctx)
+			return c.verifyAround(ctx, scan.Scope, filled, func() error { return scan.Remove(ctx) })
 		}, finish)
 	})
 }
@@ -89,86 +80,4 @@ func (b *base) newOrphanScan() *vectorcheck.Scan {
 		Fence:       b.Fence(),
 		Models:      b.externalModels(),
 	}
-}
-
-const (
-	checkTime   = 20 * time.Second // limit for one call; the next call continues
-	checkMargin = time.Second      // left before the caller's deadline to deliver the reply
-)
-
-// check compares the external vector store with the journal.
-func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	r := m.GetCheck()
-	out := &granaryv1.CheckKnowledgeBaseResponse{Vectors: cmp.Or(g.kb.Generations.Serving().Vectors, embeddedVectors)}
-	if !g.kb.Generations.UsesVectorStore() {
-		g.reply(c, checkedReply(out))
-		return
-	}
-	end := time.Now().Add(checkTime)
-	if at, ok := c.Context().Deadline(); ok && at.Add(-checkMargin).Before(end) {
-		end = at.Add(-checkMargin)
-	}
-	k := &vectorcheck.Checker{
-		Scan:     g.newOrphanScan(),
-		Chunks:   g.cfg.Chunks,
-		Repair:   r.GetRepair(),
-		Deadline: end,
-		Result:   out,
-	}
-	w := g.ensureWork()
-	w.collector.runCheck(k, w.index.Documents, func(err error) {
-		switch outage, ok := errors.AsType[*storeapi.VectorStoreError](err); {
-		case !g.requireExists(c):
-		case ok:
-			c.Reply(
-				nil,
-				apierror.Errorf(
-					apierror.CodeUnavailable,
-					apierror.ReasonUnavailable,
-					"%s",
-					outage.Message,
-				).After(
-					time.Second,
-				),
-			)
-		case err != nil:
-			c.Reply(nil, grain.ReadError())
-		default:
-			c.Reply(checkedReply(out), nil)
-		}
-	})
-}
-
-// runCheck runs the steps of a check. Reindexing waits for a repair, which deletes the vectors of unused
-// models. Erasure waits too, because the repair would write erased vectors back.
-func (c *collector) runCheck(k *vectorcheck.Checker, documents func() kb.View, done func(error)) {
-	c.tasks.run(k.List, func(err error) {
-		if err := cmp.Or(err, c.kb.Exists()); err != nil {
-			done(err)
-			return
-		}
-		committed, decided, building := documents(), c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
-		reconcile := func(ctx context.Context) error {
-			k.Compare(slices.Collect(committed.Where(retrieval.IsSearchable)), referencedPoints(decided, building))
-			return k.Reconcile(ctx)
-		}
-		if !k.Repair {
-			c.tasks.run(reconcile, done)
-			return
-		}
-		k.Models = c.externalModels()
-		c.repairs++
-		end := c.cfg.Pipeline.Runs.Begin(k.Scope, ingest.AnyAttempt)
-		c.tasks.run(func(ctx context.Context) error {
-			defer end()
-			return reconcile(ctx)
-		}, func(err error) {
-			c.repairs--
-			done(err)
-		})
-	})
-}
-
-func checkedReply(out *granaryv1.CheckKnowledgeBaseResponse) *nodev1.KnowledgeBaseReply {
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Checked{Checked: out}}
 }

@@ -114,6 +114,8 @@ func (g *kbGrain) receiveForWork(ctx actor.Context, w *kbWork) {
 		if m.owner == &w.quota && g.Err() == nil && w.quota.receive(m) {
 			g.leaveWhenDrained()
 		}
+	case *vectorsWrittenMsg:
+		w.vectors.recordWrite(m)
 	case *permitLostMsg:
 		w.runner.pauseWithoutPermit(ctx, m)
 	case *watchTimeoutMsg:

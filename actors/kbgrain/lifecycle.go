@@ -137,6 +137,9 @@ func (g *kbGrain) applyEffect(ctx actor.Context, e grain.Effect) {
 	case *kb.GenerationBegun, *kb.GenerationPromoted, *kb.GenerationRolledBack, *kb.GenerationEnded:
 		w.index.DropEndedGenerations()
 		w.rebuilder.replan()
+		if _, isPromotion := ev.(*kb.GenerationPromoted); isPromotion {
+			w.vectors.abandonIfLost()
+		}
 	case *kb.GenerationPaused:
 		w.rebuilder.cancelAll()
 	case *kb.DeleteRequested:

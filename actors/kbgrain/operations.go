@@ -113,7 +113,7 @@ func newOperations() operationTable {
 		},
 		key[nodev1.KnowledgeBaseCall_Check](): {
 			kind:   kindRead,
-			handle: ifExists((*kbGrain).check),
+			handle: (*kbGrain).check,
 			resend: grain.ResendIdempotent, // a repair only makes the vector store match the journal
 		},
 		key[nodev1.KnowledgeBaseCall_GetUse](): {

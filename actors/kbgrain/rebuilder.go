@@ -290,6 +290,7 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	}
 	j := newJob(r.base, r.settings, d, r.modelOf(gen), r.settings.resolve(own, call), permit)
 	j.Report, j.LowPriority, j.Vectors = r.forwardDerived, true, gen.Vectors
+	j.RecordWrite = r.vectorWriteReporter(gen.ID)
 	j.MaxDescriptions = r.settings.maxDescriptions()
 	j.Vision = r.settings.vision()
 	j.OnlyScans = r.settings.readsOnlyScans()

@@ -311,6 +311,8 @@ func newJob(
 		MaxSlots: int(tenant.limits().ConcurrentProcessing),
 		Vectors:  b.kb.Generations.Serving().Vectors,
 		Report:   b.Tell,
+
+		RecordWrite: b.vectorWriteReporter(b.kb.Generations.Serving().ID),
 	}
 }
 

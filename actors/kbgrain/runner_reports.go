@@ -194,7 +194,10 @@ func (r *runner) fail(m *ingest.FailedReport) {
 	}
 	log.Warn("processing failed", "document", m.Doc, "version", m.Version, "reason", m.Err.Reason, "stage", m.Err.Stage,
 		"retryable", m.Err.Retryable, "error", m.Cause)
-	progressed := m.Progressed || errors.Is(m.Cause, storeapi.ErrFull) // a full disk is not the document's fault
+
+	// Neither a full disk nor an outage of the vector store is the document's fault, so they use up no attempts.
+	progressed := m.Progressed || errors.Is(m.Cause, storeapi.ErrFull) ||
+		storeapi.HasVectorReason(m.Cause, storeapi.ReasonVectorsUnavailable)
 	policy := r.cfg.Retry
 	if ingest.IsDependencyOutage(m.Cause) {
 		policy.Attempts = math.MaxInt

@@ -238,6 +238,7 @@ func (s *searchCall) resolveConfig() bool {
 	w := s.g.work
 	s.target = w.settings.newTarget(&s.request)
 	s.target.Stale = s.stale
+	w.vectors.adopt()
 
 	if countsInAnalytics(s.msg) {
 		s.target.Log = searchLogFor(s.msg, w.searchLog.recorder())

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -39,6 +40,7 @@ func (s *tenantSettings) newTarget(request *retrieval.Request) retrieval.Target 
 		TenantVersion: s.version(),
 		HasAnswers:    s.kb.HasVerifiedAnswers(),
 		IsReplicated:  s.replicaCount() > 0,
+		Filled:        storeio.FilledBy(&s.kb.Generations, request.Generation()),
 		Began:         time.Now(),
 	}
 }

@@ -40,6 +40,7 @@ type kbWork struct {
 
 	reservation reservation
 	replicator  replicator
+	vectors     vectorRecorder
 
 	// The grain's own working state.
 	captured       []grain.Effect              // of the decision being enqueued
@@ -111,6 +112,7 @@ func newWork(g *kbGrain) *kbWork {
 		rebuilder: &w.rebuilder,
 		eraser:    &w.eraser,
 	}
+	w.vectors = vectorRecorder{part: p, host: g}
 	w.redactor = redactor{part: p, redacted: make(map[int64]bool)}
 	w.replicator = replicator{part: p, index: w.index}
 	w.eraser = eraser{

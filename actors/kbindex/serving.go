@@ -179,6 +179,13 @@ func (m *Manager) ApplyCommits(done []*grain.Write) {
 	m.scheduleCheckpoint()
 }
 
+// InvalidateResults ends the cached results after a change that no commit records.
+func (m *Manager) InvalidateResults() {
+	if m.serving != nil {
+		m.serving.invalidateResults()
+	}
+}
+
 func (m *Manager) updateServing(done []*grain.Write) {
 	ix := m.serving
 	defer ix.invalidateResults()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
@@ -72,6 +73,9 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	return out, nil
 }
 
+// Generation returns the generation that the request names, or 0 for the serving one.
+func (r *Request) Generation() int64 { return r.request.GetGeneration() }
+
 // Target is the committed state of a knowledge base that one search runs on.
 type Target struct {
 	KB            string
@@ -86,6 +90,7 @@ type Target struct {
 	Index   *Index
 	Engine  *search.Index // the segments of Index
 	Overlay *Overlay      // of the requested revision or generation; nil: the present is searched
+	Filled  storeio.Filled // what the external vector store should have of it
 
 	Revision       int64
 	OldestRevision int64  // see [kb.Versions.OldestRevision]

@@ -1,6 +1,7 @@
 package retrieval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -34,17 +35,37 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 			Matches:  ask.Matches,
 			Total:    ask.Total,
 			Score:    pointRefs(ask.Score),
+			Filled:   q.target.Filled.Collections,
 		}
 		for _, v := range ask.Vectors {
 			n.Vectors = append(n.Vectors, storeapi.SpaceVector{Space: uint8(v.Space), Vector: v.Vector})
 		}
 
-		near, scored, err := store.NearestPoints(ctx, q.target.Scope, n)
+		near, scored, err := q.nearestPoints(ctx, store, n)
 		if err != nil {
 			return out, err
 		}
 		return search.ExternalResponse{Near: nearOf(near), Scored: nearOf(scored)}, nil
 	}
+}
+
+// nearestPoints fails if the store has lost vectors, instead of finding only the rest.
+func (q *Query) nearestPoints(
+	ctx context.Context,
+	store storeapi.VectorStore,
+	n storeapi.NearestQuery,
+) (near, scored []storeapi.NearPoint, err error) {
+	filled, scope := q.target.Filled, q.target.Scope
+	if filled.HasLost() {
+		// The store counts the loss for its operator.
+		return nil, nil, cmp.Or(store.VerifyCollections(ctx, scope, filled.Collections), storeapi.LostVectorsError())
+	}
+
+	near, scored, err = store.NearestPoints(ctx, scope, n)
+	if err == nil && len(near) == 0 && len(filled.Unrecorded) > 0 {
+		err = filled.Verify(ctx, store, scope)
+	}
+	return near, scored, err
 }
 
 func pointRefs(chunks []search.ChunkRef) []storeapi.PointRef {
@@ -78,6 +99,8 @@ func (q *Query) searchIndex(ctx context.Context, sq *search.Query) (search.Resul
 	failed := "the vector store is unavailable"
 	if errors.Is(storeErr, storeio.ErrNoVectorStore) {
 		failed = "the vector store is not configured on this server"
+	} else if storeapi.HasVectorReason(storeErr, storeapi.ReasonVectorsLost) {
+		failed = "the vector store has lost this knowledge base's vectors, and needs a repair"
 	}
 	q.status.fallBackToKeywords(failed)
 	q.searcher.Logger.Debug("vector store search failed; falling back to keyword search", "error", storeErr.Err)

@@ -19,10 +19,18 @@ const maxMissingNames = 20
 type Checker struct {
 	*Scan
 	Chunks   storeapi.ChunkStore
+	Filled   storeio.Filled
 	Repair   bool
 	Deadline time.Time // later versions are reported without verification
 	Result   *granaryv1.CheckKnowledgeBaseResponse
 
+	// RecordWrite gets the collections that a repair writes, as [ingest.Job.RecordWrite] does.
+	RecordWrite func([]kb.VectorCollection)
+	// Collections has all vectors after a repair that reports none as missing.
+	Collections []kb.VectorCollection
+
+	listed     []kb.VectorCollection // had the points that List has counted
+	written    []kb.VectorCollection
 	incomplete []incompleteVersion
 	orphans    int64 // points of unreferenced attempts
 }
@@ -38,6 +46,62 @@ func externalVersions(d *kb.Document) []*kb.Live {
 	return slices.DeleteFunc([]*kb.Live{d.Live, d.Next, d.Former}, func(l *kb.Live) bool {
 		return l == nil || !l.Embedded || l.Vectors == ""
 	})
+}
+
+// List notes whether collections are lost, and counts the stored vectors.
+func (k *Checker) List(ctx context.Context) (err error) {
+	if err := k.verifyRecord(ctx); err != nil {
+		return err
+	}
+	if k.listed, err = k.findCollections(ctx); err != nil {
+		return err
+	}
+	return k.Scan.List(ctx)
+}
+
+// AcceptLoss is the repair of a deleted knowledge base, which has nothing left to write.
+func (k *Checker) AcceptLoss(ctx context.Context) (err error) {
+	k.Filled.Unrecorded = nil
+	if err := k.verifyRecord(ctx); err != nil {
+		return err
+	}
+	return k.Vectors.VerifyCollections(ctx, k.Scope, nil) // the store stops reporting the loss
+}
+
+func (k *Checker) verifyRecord(ctx context.Context) error {
+	store, err := storeio.RequireVectorStore(k.Vectors)
+	if err != nil {
+		return err
+	}
+
+	err = k.Filled.Verify(ctx, store, k.Scope)
+	if k.Result.Lost = storeapi.HasVectorReason(err, storeapi.ReasonVectorsLost); k.Result.GetLost() {
+		return nil
+	}
+	return err
+}
+
+// findCollections lists the collections that have points of the knowledge base.
+func (k *Checker) findCollections(ctx context.Context) (found []kb.VectorCollection, err error) {
+	for _, model := range slices.Compact(slices.Sorted(slices.Values(k.Models))) {
+		filled, err := k.Vectors.FilledCollections(ctx, k.Scope, model)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range filled {
+			found = append(found, kb.VectorCollection(c.VectorCollection))
+		}
+	}
+	return found, nil
+}
+
+// confirmRepair sets Collections. It fails if one that the repair relied on was replaced meanwhile.
+func (k *Checker) confirmRepair(ctx context.Context) (err error) {
+	if k.Collections, err = k.findCollections(ctx); err != nil {
+		return err
+	}
+	used := kb.VectorRecord{Collections: slices.Concat(k.listed, k.written)}
+	return k.Vectors.VerifyCollections(ctx, k.Scope, storeio.CollectionsOf(used))
 }
 
 // Compare finds the incomplete versions and the orphans.
@@ -70,12 +134,20 @@ func (k *Checker) Reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	if !k.Repair || k.orphans == 0 {
+	if !k.Repair {
 		k.Result.LeftOverChunks = k.orphans
 		return nil
 	}
-	k.Result.RemovedChunks = k.orphans
-	return k.Remove(ctx)
+
+	if k.Result.RemovedChunks = k.orphans; k.orphans > 0 {
+		if err := k.Remove(ctx); err != nil {
+			return err
+		}
+	}
+	if k.Result.GetMissingDocuments() > 0 {
+		return nil
+	}
+	return k.confirmRepair(ctx)
 }
 
 func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
@@ -94,6 +166,7 @@ func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
 		return nil
 	}
 	w := ingest.PointWriter{Verify: k.VerifyFence, Store: k.Vectors, Fence: k.Fence, Attempt: a, Model: s.Model}
+	w.Record = k.noteWrite
 	if err := w.Write(ctx, points); err != nil {
 		return err
 	}
@@ -102,6 +175,16 @@ func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
 		return k.restoreOtherModels(ctx, s)
 	}
 	return nil
+}
+
+// noteWrite passes on each collection that the repair writes to, once.
+func (k *Checker) noteWrite(written []kb.VectorCollection) {
+	for _, c := range written {
+		if !slices.Contains(k.written, c) {
+			k.written = append(k.written, c)
+			k.RecordWrite([]kb.VectorCollection{c})
+		}
+	}
 }
 
 // restoreOtherModels rewrites the points of the generations that share an attempt which was cleared.

@@ -34,7 +34,7 @@ done
 // inPlace matches the errors that examples may get here: there is no cluster, site, LLM, authenticator app or
 // backup schedule, and a document may be ready before it can be cancelled.
 var inPlace = regexp.MustCompile(
-	`(?s)(SingleSignOn|/FinishTestSignIn).*"SSO_FAILED"|AppService/.*"(MEMBER_REQUIRED|APP_CLIENT_INVALID)"|ClusterService/.*"CLUSTER_SINGLE_NODE"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete|GetShared)Answer.*"ANSWER_NOT_FOUND"|/ChangeSecondFactor.*"CODE_INVALID"|/TestLlm.*"LLM_NOT_FOUND"|/(GetConversation|RenameConversation|WatchTurn).*"CONVERSATION_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`,
+	`(?s)(SingleSignOn|/FinishTestSignIn).*"SSO_FAILED"|AppService/.*"(MEMBER_REQUIRED|APP_CLIENT_INVALID)"|ClusterService/.*"CLUSTER_SINGLE_NODE"|/RepairVectors.*"VECTOR_STORE_NOT_CONFIGURED"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete|GetShared)Answer.*"ANSWER_NOT_FOUND"|/ChangeSecondFactor.*"CODE_INVALID"|/TestLlm.*"LLM_NOT_FOUND"|/(GetConversation|RenameConversation|WatchTurn).*"CONVERSATION_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`,
 )
 
 // A6: all examples of the API reference work verbatim, in order.

@@ -98,6 +98,34 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the vector store ({{ $labels.operation }}); searches fall back to keyword search."
           runbook_url: docs/runbooks/vector-store-unavailable.md
 
+      - alert: GranaryVectorShardsUnavailable
+        expr: max by (job) (granary_vector_store_faulty_collections{reason="VECTOR_SHARDS_UNAVAILABLE"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A shard of Qdrant has no active replica; searches fall back to keyword search."
+          runbook_url: docs/runbooks/vector-shards.md
+
+      - alert: GranaryVectorReplicasMissing
+        # A rolling restart of Qdrant takes less time.
+        expr: max by (job) (granary_vector_store_faulty_collections{reason=~"VECTOR_REPLICAS_DEAD|VECTOR_COPIES_MISSING"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A shard of Qdrant has a dead replica, or too few copies."
+          runbook_url: docs/runbooks/vector-shards.md
+
+      - alert: GranaryVectorsLost
+        expr: max by (job) (granary_vector_store_lost_knowledge_bases) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Qdrant has lost vectors; run granary cluster repair-vectors."
+          runbook_url: docs/runbooks/vector-shards.md
+
       - alert: GranaryAuditDamaged
         expr: increase(granary_audit_damages_total[15m]) > 0
         labels:

@@ -78,6 +78,34 @@ tests:
       - {eval_time: 30m, alertname: GranaryMemoryHigh, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryNotScraped, exp_alerts: []}
 
+  - name: the problems of Qdrant fire one alert each, whichever nodes see them
+    interval: 1m
+    input_series:
+      - {series: 'granary_vector_store_faulty_collections{job="granary", instance="n1", reason="VECTOR_SHARDS_UNAVAILABLE"}', values: '0x10 2x5 0x45'}
+      - {series: 'granary_vector_store_faulty_collections{job="granary", instance="n2", reason="VECTOR_SHARDS_UNAVAILABLE"}', values: '0x10 2x5 0x45'}
+      - {series: 'granary_vector_store_faulty_collections{job="granary", instance="n1", reason="VECTOR_REPLICAS_DEAD"}', values: '0x20 1x9 0x30'}
+      - {series: 'granary_vector_store_faulty_collections{job="granary", instance="n1", reason="VECTOR_COPIES_MISSING"}', values: '0x30 1x30'}
+      - {series: 'granary_vector_store_lost_knowledge_bases{job="granary", instance="n2"}', values: '0x40 3x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GranaryVectorShardsUnavailable, exp_alerts: []}
+      - eval_time: 13m
+        alertname: GranaryVectorShardsUnavailable
+        exp_alerts:
+          - exp_labels: {job: granary, severity: critical}
+            exp_annotations: {summary: 'A shard of Qdrant has no active replica; searches fall back to keyword search.', runbook_url: docs/runbooks/vector-shards.md}
+      - {eval_time: 30m, alertname: GranaryVectorReplicasMissing, exp_alerts: []}
+      - eval_time: 37m
+        alertname: GranaryVectorReplicasMissing
+        exp_alerts:
+          - exp_labels: {job: granary, severity: warning}
+            exp_annotations: {summary: 'A shard of Qdrant has a dead replica, or too few copies.', runbook_url: docs/runbooks/vector-shards.md}
+      - {eval_time: 40m, alertname: GranaryVectorsLost, exp_alerts: []}
+      - eval_time: 43m
+        alertname: GranaryVectorsLost
+        exp_alerts:
+          - exp_labels: {job: granary, severity: critical}
+            exp_annotations: {summary: 'Qdrant has lost vectors; run granary cluster repair-vectors.', runbook_url: docs/runbooks/vector-shards.md}
+
   - name: a single failure fires an alert for 15 minutes
     interval: 1m
     input_series:

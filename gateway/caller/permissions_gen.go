@@ -73,6 +73,7 @@ var permissions = map[string]permission{
 	"/granary.v1.ClusterService/ListNodes":                       {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/Rebalance":                       {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/RelocateTenant":                  {RoleOperator, scopeCluster},
+	"/granary.v1.ClusterService/RepairVectors":                   {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/ResumeCluster":                   {RoleOperator, scopeCluster},
 	"/granary.v1.ClusterService/RetryDeadLetter":                 {RoleOperator, scopeCluster},
 	"/granary.v1.ConnectorService/CheckConnector":                {RoleAdmin, scopeKnowledgeBase},

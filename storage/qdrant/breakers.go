@@ -24,6 +24,8 @@ type guard struct {
 	mu          sync.Mutex
 	lastErr     error     // the last failure; nil once a request succeeds
 	recoveredAt time.Time // when the server last recovered
+
+	failedCollection string // of the last request that failed within the server
 }
 
 // slowWrite is the duration after which a write that its caller abandoned counts as a failure of the server.
@@ -36,14 +38,31 @@ func (s *Store) setUpBreakers(set *breaker.Set) {
 		Slow:      slowWrite,
 	}
 	s.guard.writes = set.For(breaker.VectorStore, "write").WithRules(rules)
-	rules.Slow = s.cfg.Timeout * 9 / 10
+	s.guard.writes.SetProbe(s.probeShards)
+
+	// A search of an unavailable shard fails at once, and must not keep other collections from being searched.
+	rules.IsFailure, rules.Slow = isUnreachable, s.cfg.Timeout*9/10
 	s.guard.searches = set.For(breaker.VectorStore, "search").WithRules(rules)
-	probe := func(ctx context.Context) error {
-		_, err := s.collections.List(context.WithValue(ctx, probeKey{}, true), &qd.ListCollectionsRequest{})
-		return err
+	s.guard.searches.SetProbe(s.probeServer)
+}
+
+func (s *Store) probeServer(ctx context.Context) error {
+	_, err := s.collections.List(context.WithValue(ctx, probeKey{}, true), &qd.ListCollectionsRequest{})
+	return err
+}
+
+// probeShards also reads from the collection that failed last, because a server without its shards still lists it.
+func (s *Store) probeShards(ctx context.Context) error {
+	s.guard.mu.Lock()
+	failed := s.guard.failedCollection
+	s.guard.mu.Unlock()
+
+	if failed != "" {
+		if err := s.readShards(context.WithValue(ctx, probeKey{}, true), failed, nil); isOutage(err) {
+			return err
+		}
 	}
-	s.guard.searches.SetProbe(probe)
-	s.guard.writes.SetProbe(probe)
+	return s.probeServer(ctx)
 }
 
 // probeKey is the context key that marks a breaker's health probe.
@@ -57,9 +76,12 @@ func withoutBreaker(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unguardedKey{}, true)
 }
 
-// isOutage reports whether err means that the server is unusable, rather than that it rejected one request. A
-// rejected API key counts, because it fails every request.
-func isOutage(err error) bool {
+// isOutage reports whether err means that the server is unusable, rather than that it rejected one request. Internal is
+// the code of a shard without an active replica.
+func isOutage(err error) bool { return isUnreachable(err) || status.Code(err) == codes.Internal }
+
+// isUnreachable includes a rejected API key, because it fails every request.
+func isUnreachable(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unauthenticated, codes.PermissionDenied:
 		return true
@@ -82,7 +104,7 @@ func (g *guard) intercept(
 
 	call := func(ctx context.Context) error {
 		err := invoke(ctx, method, req, reply, cc, opts...)
-		g.recordOutcome(ctx, err)
+		g.recordOutcome(ctx, req, err)
 		return err
 	}
 	if ctx.Value(probeKey{}) != nil {
@@ -105,9 +127,14 @@ func (g *guard) intercept(
 }
 
 // recordOutcome records whether a request found the server available.
-func (g *guard) recordOutcome(ctx context.Context, err error) {
+func (g *guard) recordOutcome(ctx context.Context, request any, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
+	if r, ok := request.(interface{ GetCollectionName() string }); ok && status.Code(err) == codes.Internal {
+		g.failedCollection = r.GetCollectionName()
+	}
+
 	switch {
 	case err != nil && isOutage(err):
 		if status.Code(err) != codes.Canceled &&

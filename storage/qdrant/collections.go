@@ -2,6 +2,7 @@ package qdrant
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -113,6 +114,7 @@ func (s *Store) newCollection(name string, dims int) *qd.CreateCollection {
 			MultivectorConfig: &qd.MultiVectorConfig{Comparator: qd.MultiVectorComparator_MaxSim},
 		}),
 		HnswConfig: &qd.HnswConfigDiff{M: qd.PtrOf(uint64(graphLinks)), PayloadM: qd.PtrOf(uint64(graphLinks))},
+		Metadata:   map[string]*qd.Value{idKey: qd.NewValueString(rand.Text())},
 	}
 	switch s.cfg.Quantization {
 	case QuantizationScalar:

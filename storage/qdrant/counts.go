@@ -19,20 +19,40 @@ const (
 func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model string) (int, error) {
 	filter := scopeFilter(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID)))
 	counts, err := s.countInCollections(ctx, model, func(collection string, current settings) (map[string]int, error) {
-		if !current.allowExact {
-			return s.countByScroll(ctx, collection, filter, current)
-		}
-
-		callCtx, cancel := withWriteTimeout(ctx) // Qdrant queues a count behind writes
-		defer cancel()
-		r, err := s.points.Count(callCtx, &qd.CountPoints{
-			CollectionName: collection,
-			Exact:          qd.PtrOf(true),
-			Filter:         filter,
-		})
-		return map[string]int{a.ID: int(r.GetResult().GetCount())}, err
+		n, err := s.count(ctx, collection, filter, current)
+		return map[string]int{a.ID: n}, err
 	})
 	return counts[a.ID], err
+}
+
+// countScope counts a knowledge base's points in one collection.
+func (s *Store) countScope(ctx context.Context, collection string, sc storeapi.Scope) (int64, error) {
+	var n int
+	err := s.withSettings(ctx, collection, func(current settings) (err error) {
+		n, err = s.count(ctx, collection, scopeFilter(sc), current)
+		return err
+	})
+	if isNotFound(err) {
+		return 0, nil
+	}
+	return int64(n), storeError(ctx, err)
+}
+
+// count is exact, also where strict mode forbids an exact count.
+func (s *Store) count(ctx context.Context, collection string, filter *qd.Filter, current settings) (n int, err error) {
+	if !current.allowExact {
+		counts, err := s.countByScroll(ctx, collection, filter, current)
+		for _, points := range counts {
+			n += points
+		}
+		return n, err
+	}
+
+	ctx, cancel := withWriteTimeout(ctx) // Qdrant queues a count behind writes
+	defer cancel()
+
+	r, err := s.points.Count(ctx, &qd.CountPoints{CollectionName: collection, Exact: qd.PtrOf(true), Filter: filter})
+	return int(r.GetResult().GetCount()), err
 }
 
 // AttemptPoints implements [storeapi.VectorStore]. It requests one facet. It scrolls through the points instead

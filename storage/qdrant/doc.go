@@ -20,8 +20,9 @@
 //
 // Invariants:
 //
-//   - Every request filters by tenant. All but the erasure of a tenant and the check of replicas also filter by
+//   - Every request filters by tenant. All but the erasure of a tenant and the checks of shards also filter by
 //     incarnation (INV13).
+//   - A collection has a random ID, so that a knowledge base can tell it from one that replaces it, see identity.go.
 //   - An erasure succeeds only if all replicas have applied it, see erasure.go.
 //   - A write returns once it is searchable and synced to Qdrant's write-ahead log.
 //   - A search is exact wherever deletions or filters are likely to make the HNSW graph unreachable, see graph.go.

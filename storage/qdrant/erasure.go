@@ -21,24 +21,24 @@ func (s *Store) EraseDocumentPoints(ctx context.Context, sc storeapi.Scope, docu
 	if len(documents) == 0 {
 		return nil
 	}
-	return s.erase(ctx, sc.Tenant, filtersByField(sc, fieldDocument, documents))
+	return s.erase(ctx, filtersByField(sc, fieldDocument, documents))
 }
 
 // EraseScopePoints implements [storeapi.VectorStore].
 func (s *Store) EraseScopePoints(ctx context.Context, sc storeapi.Scope) error {
-	return s.erase(ctx, sc.Tenant, singleFilter(scopeFilter(sc)))
+	return s.erase(ctx, singleFilter(scopeFilter(sc)))
 }
 
 // EraseTenantPoints implements [storeapi.VectorStore].
 func (s *Store) EraseTenantPoints(ctx context.Context, tenant string) error {
-	return s.erase(ctx, tenant, singleFilter(tenantFilter(tenant)))
+	return s.erase(ctx, singleFilter(tenantFilter(tenant)))
 }
 
 func tenantFilter(tenant string) *qd.Filter {
 	return &qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}}
 }
 
-func (s *Store) erase(ctx context.Context, tenant string, filters deleteFilters) error {
+func (s *Store) erase(ctx context.Context, filters deleteFilters) error {
 	names, err := s.listCollections(ctx)
 	if err != nil {
 		return err
@@ -46,27 +46,21 @@ func (s *Store) erase(ctx context.Context, tenant string, filters deleteFilters)
 
 	return forEachConcurrently(names, func(name string) error {
 		// The available replicas lose the points now, even if the erasure has to be repeated for another.
-		replicaErr := s.checkReplicas(ctx, name, tenant)
+		replicaErr := s.checkReplicas(ctx, name)
 		if err := cmp.Or(s.deleteFrom(ctx, name, filters), replicaErr); err != nil {
 			return err
 		}
-		return s.checkReplicas(ctx, name, tenant)
+		return s.checkReplicas(ctx, name)
 	})
 }
 
-// checkReplicas fails unless all replicas of a collection are active. The count is only the cheapest read: its
-// result is the minimum of all replicas, which proves nothing.
-func (s *Store) checkReplicas(ctx context.Context, collection, tenant string) error {
+// checkReplicas fails unless all replicas of a collection are active.
+func (s *Store) checkReplicas(ctx context.Context, collection string) error {
 	// A replica that times out must not open the breaker, because other writes do not need it.
 	callCtx, cancel := withWriteTimeout(withoutBreaker(ctx))
 	defer cancel()
 
-	_, err := s.points.Count(callCtx, &qd.CountPoints{
-		CollectionName:  collection,
-		Filter:          tenantFilter(tenant),
-		Exact:           qd.PtrOf(false),
-		ReadConsistency: qd.NewReadConsistencyType(qd.ReadConsistencyType_All),
-	})
+	err := s.readShards(callCtx, collection, allReplicas())
 	if err == nil || isNotFound(err) || ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -38,6 +38,9 @@ func storeError(ctx context.Context, err error) error {
 		if strings.Contains(s.Message(), "tls: ") || strings.Contains(s.Message(), "x509: ") {
 			out.Message = "The TLS connection to the vector store failed. Check qdrant.url and qdrant.ca_file."
 		}
+	case codes.Internal:
+		out.Reason = storeapi.ReasonVectorsUnavailable
+		out.Message = "The vector store failed, as it does while a shard has no active replica. Run granary doctor."
 	default:
 		out.Reason = storeapi.ReasonVectorsRejected
 		out.Message = "The vector store rejected a request. Check Qdrant's logs, the limits of its strict mode, " +

@@ -102,6 +102,7 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 			return storeError(ctx, err)
 		}
 		s.ready.Delete(name)
+		s.ids.Delete(name)
 	}
 }
 

@@ -50,11 +50,18 @@ func (s *Store) NearestPoints(
 			search.settings = current
 			return search.run(ctx)
 		})
-		if isNotFound(err) {
+
+		at := slices.IndexFunc(q.Filled, func(c storeapi.VectorCollection) bool { return s.nameOf(c) == name })
+		switch {
+		case at >= 0:
+			err = s.verifySearched(ctx, &search, q.Filled[at].ID, err)
+		case isNotFound(err):
 			return nil // the collection is created by the first write
+		default:
+			err = storeError(ctx, err)
 		}
 		if err != nil {
-			return storeError(ctx, err)
+			return err
 		}
 
 		mu.Lock()
@@ -63,6 +70,10 @@ func (s *Store) NearestPoints(
 		scored = append(scored, search.scored...)
 		return nil
 	})
+
+	if err == nil && len(q.Filled) > 0 {
+		s.losses.forget(sc)
+	}
 	return near, scored, err
 }
 

@@ -40,6 +40,8 @@ func Quantizations() []Quantization {
 // Config configures a [Store].
 type Config struct {
 	Address string        // host:port of its gRPC interface
+	// HTTPURL is that of its REST interface, which alone lists a cluster's peers. Only [Store.Replicate] needs it.
+	HTTPURL string
 	TLS     *tls.Config   // nil: without TLS
 	APIKey  func() string // is called for each request; nil or "": none
 	Timeout time.Duration // of each request of a search; 0: DefaultTimeout
@@ -70,8 +72,10 @@ type Store struct {
 	points      qd.PointsClient
 	collections qd.CollectionsClient
 	ready       sync.Map // names of the collections that are known to be set up
+	ids         sync.Map // knownID by collection
 	settings    settingsCache
 	guard       guard
+	losses      losses
 }
 
 // Open creates a store. It connects on first use, and reconnects automatically.
@@ -86,7 +90,7 @@ func Open(c Config) (*Store, error) {
 	}
 	s := &Store{cfg: c}
 	conn, err := grpc.NewClient(c.Address, grpc.WithTransportCredentials(security),
-		grpc.WithChainUnaryInterceptor(s.rejectWhilePaused, s.guard.intercept, withKey(c.APIKey)),
+		grpc.WithChainUnaryInterceptor(s.rejectWhilePaused, s.guard.intercept, doubtNotFound, withKey(c.APIKey)),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			MinConnectTimeout: c.Timeout,

@@ -83,6 +83,7 @@ func (c collectionsService) Create(_ context.Context, r *qd.CreateCollection) (*
 		hnsw:          hnsw,
 		metadata:      make(map[string]*qd.Value),
 	}
+	maps.Copy(c.server.collections[r.GetCollectionName()].metadata, r.GetMetadata())
 	return &qd.CollectionOperationResponse{Result: true}, nil
 }
 
@@ -101,7 +102,10 @@ func (c collectionsService) Get(
 	info := &qd.CollectionInfo{
 		Status: qd.CollectionStatus_Green,
 		Config: &qd.CollectionConfig{
-			Params:     &qd.CollectionParams{VectorsConfig: found.vectorsConfig},
+			Params:     &qd.CollectionParams{
+				VectorsConfig:     found.vectorsConfig,
+				ReplicationFactor: c.server.fault.replicationFactor(),
+			},
 			HnswConfig: found.hnsw, StrictModeConfig: found.strict, Metadata: found.metadata},
 	}
 	if found.rebuilding {

@@ -33,6 +33,7 @@ type Program struct {
 	http string
 
 	thresholdKB int
+	args, env   []string // of a cluster's node
 
 	process *childproc.Process
 }
@@ -41,16 +42,25 @@ type Program struct {
 // [Variable] has an address, Real uses that server without a key. If it is unset, Real skips the test.
 func Real(t testing.TB, key string) *Program {
 	t.Helper()
-	return newProgram(t, key, DefaultThresholdKB)
+	return startProgram(t, key, DefaultThresholdKB)
 }
 
 // RealWithThreshold starts a real server that builds and uses a graph for more than thresholdKB of vectors. It skips
 // the test unless [Variable] names an executable.
 func RealWithThreshold(t testing.TB, thresholdKB int) *Program {
 	t.Helper()
-	p := newProgram(t, "", thresholdKB)
+	p := startProgram(t, "", thresholdKB)
 	if p.Foreign() {
 		t.Skip("the test cannot set the thresholds of a running Qdrant")
+	}
+	return p
+}
+
+func startProgram(t testing.TB, key string, thresholdKB int) *Program {
+	t.Helper()
+	p := newProgram(t, key, thresholdKB)
+	if !p.Foreign() {
+		p.Start()
 	}
 	return p
 }
@@ -75,7 +85,6 @@ func newProgram(t testing.TB, key string, thresholdKB int) *Program {
 		thresholdKB: thresholdKB,
 	}
 	t.Cleanup(p.Stop)
-	p.Start()
 	return p
 }
 
@@ -96,7 +105,7 @@ func (p *Program) Start() {
 func (p *Program) start() error {
 	_, grpcPort, _ := net.SplitHostPort(p.addr)
 	_, httpPort, _ := net.SplitHostPort(p.http)
-	cmd := exec.CommandContext(context.Background(), p.path, "--disable-telemetry")
+	cmd := exec.CommandContext(context.Background(), p.path, append(p.args, "--disable-telemetry")...)
 	cmd.Dir = p.dir
 	cmd.Env = append(
 		os.Environ(),
@@ -109,6 +118,7 @@ func (p *Program) start() error {
 		"QDRANT__STORAGE__HNSW_INDEX__FULL_SCAN_THRESHOLD_KB="+strconv.Itoa(p.thresholdKB),
 		"QDRANT__TELEMETRY_DISABLED=true",
 	)
+	cmd.Env = append(cmd.Env, p.env...)
 	if p.key != "" {
 		cmd.Env = append(cmd.Env, "QDRANT__SERVICE__API_KEY="+p.key)
 	}

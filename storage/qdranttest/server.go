@@ -33,6 +33,7 @@ type Server struct {
 
 	mu          sync.Mutex
 	hook        Hook
+	fault       Fault
 	tap         Tap
 	server      *grpc.Server // nil while stopped
 	ended       chan struct{}
@@ -145,8 +146,11 @@ func (s *Server) serve(
 		return nil, status.Error(codes.Unauthenticated, "Invalid API key or JWT")
 	}
 	s.mu.Lock()
-	hook, tap, engine := s.hook, s.tap, s.engine
+	hook, tap, engine, fault := s.hook, s.tap, s.engine, s.fault
 	s.mu.Unlock()
+	if err := fault.refuse(request); err != nil {
+		return nil, err
+	}
 	if hook != nil {
 		if err := hook(ctx, path.Base(info.FullMethod), request); err != nil {
 			return nil, err

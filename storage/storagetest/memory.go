@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"sync"
 
 	"granary.dev/granary/internal/domain/storeapi"
@@ -15,6 +16,7 @@ import (
 type Memory struct {
 	mu     sync.Mutex
 	points map[memoryKey]memoryPoint
+	losses int // the ID of all collections
 }
 
 type memoryKey struct {
@@ -70,10 +72,14 @@ func (m *Memory) AttemptPoints(_ context.Context, s storeapi.Scope, model string
 
 // NearestPoints implements [storeapi.VectorStore].
 func (m *Memory) NearestPoints(
-	_ context.Context,
+	ctx context.Context,
 	s storeapi.Scope,
 	q storeapi.NearestQuery,
 ) (near, scored []storeapi.NearPoint, err error) {
+	if err := m.VerifyCollections(ctx, s, q.Filled); err != nil {
+		return nil, nil, err
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range q.Vectors {
@@ -161,4 +167,50 @@ func (m *Memory) EraseScopePoints(ctx context.Context, s storeapi.Scope) error {
 // EraseTenantPoints implements [storeapi.VectorStore].
 func (m *Memory) EraseTenantPoints(_ context.Context, tenant string) error {
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Tenant == tenant })
+}
+
+// Lose replaces all collections with empty ones.
+func (m *Memory) Lose() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clear(m.points)
+	m.losses++
+}
+
+func (m *Memory) id() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return strconv.Itoa(m.losses)
+}
+
+// CollectionID implements [storeapi.VectorStore]. Every collection exists.
+func (m *Memory) CollectionID(context.Context, storeapi.VectorCollection) (string, error) { return m.id(), nil }
+
+// FilledCollections implements [storeapi.VectorStore].
+func (m *Memory) FilledCollections(
+	_ context.Context,
+	s storeapi.Scope,
+	model string,
+) (filled []storeapi.CollectionPoints, err error) {
+	id, counts := m.id(), make(map[storeapi.VectorCollection]int64)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for k, p := range m.points {
+		if k.Scope == s && k.model == model {
+			counts[storeapi.VectorCollection{Model: model, Space: p.Space, Dims: len(p.Vectors[0]), ID: id}]++
+		}
+	}
+	for c, n := range counts {
+		filled = append(filled, storeapi.CollectionPoints{VectorCollection: c, Points: n})
+	}
+	return filled, nil
+}
+
+// VerifyCollections implements [storeapi.VectorStore].
+func (m *Memory) VerifyCollections(_ context.Context, _ storeapi.Scope, filled []storeapi.VectorCollection) error {
+	if slices.ContainsFunc(filled, func(c storeapi.VectorCollection) bool { return c.ID != m.id() }) {
+		return storeapi.LostVectorsError()
+	}
+	return nil
 }

@@ -58,6 +58,7 @@ func (s *Service) assessHealth(ctx context.Context, peers []*peer) *v1.ClusterHe
 	h := healthReport{&v1.ClusterHealth{State: v1.HealthState_HEALTH_STATE_OK, ViewVersion: v.Version}}
 	s.storeHealth(ctx, h)
 	s.rewindHealth(ctx, h)
+	s.vectorHealth(ctx, h, peers)
 	if message := s.cfg.Pause.Message(); message != "" {
 		h.add(operator.HealthPaused, degraded, "", 0, "%s", message)
 	}

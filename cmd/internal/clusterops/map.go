@@ -68,6 +68,7 @@ func (s *Service) describeSingleNode(ctx context.Context) *peer {
 	s.describe(ctx, self)
 	self.resources = s.describeResources()
 	self.failingGrains, _ = s.FailingGrains()
+	self.lostVectorScopes = s.lostVectorScopes()
 	self.setProblems(append(self.Problems, s.modelProblems()...)...)
 	busy := s.cfg.Load.report(s.cfg.Grains.Stats())
 	self.breakers, self.queue, self.builds = s.openBreakers(), busy.GetQueue(), s.cfg.Grains.Builds(maxBuildsReported)

@@ -34,6 +34,8 @@ type peer struct {
 	builds        []*v1.GenerationBuild
 	resources     *v1.NodeResources
 	failingGrains []string // kind/tenant/id of grains that recently failed to load or commit
+
+	lostVectorScopes int64 // knowledge bases that it has found to have lost their vectors
 }
 
 func (s *Service) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
@@ -193,6 +195,7 @@ func (s *Service) describe(ctx context.Context, p *peer) {
 	p.builds = d.GetBuilds()
 	p.resources = d.GetResources()
 	p.failingGrains = d.GetFailingGrains()
+	p.lostVectorScopes = d.GetLostVectorScopes()
 
 	// A node's CPU time lacks that of its parsers and OCR, which may be nearly all of a worker's.
 	if isOnlyWorker(p.Roles) {

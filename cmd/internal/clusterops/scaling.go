@@ -80,7 +80,7 @@ func (s *Service) survey(ctx context.Context) survey {
 
 	out.searches = searchLoads(hosts)
 	search := sumReadings(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
-	if s.cfg.UsesQdrant {
+	if s.cfg.Qdrant != nil {
 		search = scaling.Reading{Latency: search.Latency} // Qdrant's load is unknown
 	} else {
 		out.shared[scaling.VectorSearch] = scaling.Processing

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/gateway/service/operator"
@@ -18,6 +19,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/redis"
 )
 
@@ -30,6 +32,7 @@ const (
 
 // Store is what the service reads from a node's store.
 type Store interface {
+	storeapi.Directory
 	Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner, error)
 	DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error)
 }
@@ -41,6 +44,7 @@ type Config struct {
 	Logger  *slog.Logger
 
 	Cluster  *cluster.Node
+	Asker    grain.Asker
 	Grains   *actors.Grains
 	Breakers *breaker.Set
 	Load     *LoadMeter
@@ -48,6 +52,7 @@ type Config struct {
 	Store      Store
 	Database   *postgres.Store // nil on a single node
 	Redis      *redis.Client   // nil without a shared cache
+	Qdrant     *qdrant.Store   // nil without an external vector store
 	IsDiskFull func() bool     // nil with PostgreSQL
 	Heartbeat  *rewind.Heartbeat
 	Pause      *rewind.Pause
@@ -59,7 +64,6 @@ type Config struct {
 	RollbackWindow   time.Duration
 	AuditRetention   time.Duration
 	StoreConnections int
-	UsesQdrant       bool
 	BackupDuty       nodev1.BackupDuty
 }
 

@@ -20,6 +20,7 @@ func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 	d.Problems = append(d.Problems, s.modelProblems()...)
 	d.BackupDuty = s.cfg.BackupDuty
 	d.Resources = s.describeResources()
+	d.LostVectorScopes = s.lostVectorScopes()
 	d.Healthy = len(d.GetProblems()) == 0
 
 	stats := s.cfg.Database.Stats()

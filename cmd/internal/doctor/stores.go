@@ -169,21 +169,38 @@ func Redis(cfg redis.Config) Check {
 	)
 }
 
-// Qdrant checks the connection and the API key by listing the collections.
+// Qdrant checks the connection, the API key, and the shards of the collections.
 func Qdrant(cfg qdrant.Config) Check {
-	return Probe(
-		"qdrant",
-		"Qdrant",
-		"Start Qdrant, or correct qdrant.url (its gRPC port) and qdrant.api_key_file.",
-		func(ctx context.Context) error {
-			cfg.Timeout = checkTimeout
-			store, err := qdrant.Open(cfg)
-			if err != nil {
-				return err
+	const fix = "Start Qdrant, or correct qdrant.url (its gRPC port) and qdrant.api_key_file."
+
+	return Check{"qdrant", "Qdrant", func(ctx context.Context, r *Report) {
+		cfg.Timeout = checkTimeout
+		store, err := qdrant.Open(cfg)
+		if r.Failed(fix, err) {
+			return
+		}
+		problems, err := store.Inspect(ctx)
+		if r.Failed(fix, errors.Join(err, store.Close())) {
+			return
+		}
+
+		for _, p := range problems {
+			if p.Kind == qdrant.ShardsUnavailable {
+				r.Errorf(p.Remedy(), "%s", p)
+			} else {
+				r.Warnf(p.Remedy(), "%s", p)
 			}
-			return errors.Join(store.Ping(ctx), store.Close())
-		},
-	)
+		}
+	}}
+}
+
+// LostVectors reports the knowledge bases that a running node has found to have lost their vectors.
+func LostVectors(store *qdrant.Store) Check {
+	return Check{"vectors", "no recent search or erasure has found vectors to be lost", func(_ context.Context, r *Report) {
+		if n := store.LostScopes(); n > 0 {
+			r.Errorf("Run granary cluster repair-vectors.", "Qdrant has lost the vectors of at least %d knowledge bases", n)
+		}
+	}}
 }
 
 // AuditLog checks that a node can record calls, without which it rejects them.

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/bucket"
 )
 
@@ -75,6 +76,7 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 		r.MissingModels(func() int { return 0 }),
 		r.DatabaseWritable(func() bool { return true }),
 		r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
+		r.VectorStore(func() qdrant.Status { return qdrant.Status{} }),
 		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),
 		r.Tracing(func() otlp.Stats { return otlp.Stats{} }),
 		r.Usage(func() report.Recent { return report.Recent{} }),

@@ -198,6 +198,9 @@ func (d diagnostics) checks() []doctor.Check {
 	if n.cfg.Encryption.MasterKeyFile != "" { // the file may have changed since the start
 		out = append(out, doctor.MasterKey(store, n.cfg.masterSource()))
 	}
+	if n.qdrant != nil {
+		out = append(out, doctor.LostVectors(n.qdrant))
+	}
 	if n.audit != nil {
 		out = append(out, doctor.AuditLog(n.audit.Ready))
 	}

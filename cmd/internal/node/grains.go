@@ -265,6 +265,7 @@ func (n *Node) newClusterOps() *clusterops.Service {
 		Logger:  n.log,
 
 		Cluster:  n.cluster,
+		Asker:    n.asker,
 		Grains:   n.grains,
 		Breakers: n.breakers,
 		Load:     n.load,
@@ -272,6 +273,7 @@ func (n *Node) newClusterOps() *clusterops.Service {
 		Store:      n.store,
 		Database:   n.database,
 		Redis:      n.redis,
+		Qdrant:     n.qdrant,
 		IsDiskFull: n.isDiskFull,
 		Heartbeat:  &n.heartbeat,
 		Pause:      &n.pause,
@@ -281,7 +283,6 @@ func (n *Node) newClusterOps() *clusterops.Service {
 		RollbackWindow:   n.cfg.Cluster.RollbackWindow,
 		AuditRetention:   n.cfg.Audit.Keep,
 		StoreConnections: n.cfg.StoreConnections,
-		UsesQdrant:       n.cfg.Qdrant.URL != "",
 		BackupDuty:       n.cfg.backupDuty(),
 	})
 }

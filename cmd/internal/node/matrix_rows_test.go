@@ -676,6 +676,7 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"RotateMasterKey":   one(func(*matrix) proto.Message { return &granaryv1.RotateMasterKeyRequest{} }),
 	"FinishUpgrade":     one(func(*matrix) proto.Message { return &granaryv1.FinishUpgradeRequest{DryRun: true} }),
 	"ResumeCluster":     one(func(*matrix) proto.Message { return &granaryv1.ResumeClusterRequest{} }),
+	"RepairVectors":     one(func(*matrix) proto.Message { return &granaryv1.RepairVectorsRequest{} }),
 	"AcknowledgeRewind": one(func(*matrix) proto.Message { return &granaryv1.AcknowledgeRewindRequest{} }),
 	"GetClusterMap":     one(func(*matrix) proto.Message { return &granaryv1.GetClusterMapRequest{} }),
 	"GetAdvice":         one(func(*matrix) proto.Message { return &granaryv1.GetAdviceRequest{} }),

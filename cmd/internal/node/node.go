@@ -40,6 +40,7 @@ import (
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/redis"
 	"granary.dev/granary/storage/sealed"
 )
@@ -82,6 +83,8 @@ type Node struct {
 	// Caches.
 	cache *cache.Cache  // nil: caching is off
 	redis *redis.Client // nil: nodes share no cache
+
+	qdrant *qdrant.Store // nil: there is no external vector store
 	reads gateway.Reads
 
 	// Credentials and signatures.

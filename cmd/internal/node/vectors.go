@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
@@ -18,6 +19,8 @@ import (
 type QdrantConfig struct {
 	// URL leads to its gRPC port: https://host:6334, or http:// without TLS.
 	URL string `yaml:"url"`
+	// HTTPURL leads to its REST port, which a repair needs to restore copies. Default: URL with port 6333, if that has 6334.
+	HTTPURL string `yaml:"http_url"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_QDRANT_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
 	// CAFile holds the authority of its certificate (PEM). Default: those that the machine trusts.
@@ -35,7 +38,10 @@ type QdrantConfig struct {
 // embeddedVectors is the value of embedding.vectors that keeps vectors in Granary's own store.
 const embeddedVectors = "embedded"
 
-const qdrantPort = "6334"
+const (
+	qdrantPort     = "6334"
+	qdrantHTTPPort = "6333"
+)
 
 var collectionPrefix = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
 
@@ -55,11 +61,9 @@ func (c *Completed) checkQdrant() (err error) {
 		}
 		return nil
 	}
-	u, err := url.Parse(q.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
-		u.Path != "" && u.Path != "/" ||
-		u.RawQuery != "" {
-		return configErrorf("qdrant.url must be http(s)://host[:port] without credentials")
+	u, err := parseQdrantURL("qdrant.url", q.URL)
+	if err != nil {
+		return err
 	}
 	port := u.Port()
 	setDefault(&port, qdrantPort)
@@ -70,6 +74,16 @@ func (c *Completed) checkQdrant() (err error) {
 		Quantization: qdrant.Quantization(q.Quantization),
 		OnDisk:       q.OnDisk,
 	}
+	if q.HTTPURL != "" {
+		rest, err := parseQdrantURL("qdrant.http_url", q.HTTPURL)
+		if err != nil {
+			return err
+		}
+		c.qdrant.HTTPURL = rest.Scheme + "://" + rest.Host
+	} else if port == qdrantPort {
+		c.qdrant.HTTPURL = u.Scheme + "://" + net.JoinHostPort(u.Hostname(), qdrantHTTPPort)
+	}
+
 	if !slices.Contains(qdrant.Quantizations(), c.qdrant.Quantization) {
 		return configErrorf(
 			"qdrant.quantization: %q is not one of %s",
@@ -101,6 +115,16 @@ func (c *Completed) checkQdrant() (err error) {
 	return nil
 }
 
+func parseQdrantURL(setting, text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		u.Path != "" && u.Path != "/" ||
+		u.RawQuery != "" {
+		return nil, configErrorf("%s must be http(s)://host[:port] without credentials", setting)
+	}
+	return u, nil
+}
+
 // newVectors opens the external vector store, if there is one, and returns where new knowledge bases keep
 // their vectors. The node starts without Qdrant too: searches fall back to keywords until it is back.
 func (n *Node) newVectors() (store storeapi.VectorStore, forNew string, err error) {
@@ -119,8 +143,16 @@ func (n *Node) newVectors() (store storeapi.VectorStore, forNew string, err erro
 	n.parts.Ping("check of the vector store", q.Ping, n.log,
 		"the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
 
+	n.qdrant = q
+
+	// A host uses Qdrant, so it also watches the shards for the alerts.
+	monitor := &qdrant.Monitor{Store: q}
+	if n.cfg.hasRole(clusterops.RoleHost) {
+		n.spawn("monitor of the vector store", monitor.Run)
+	}
+
 	if n.cfg.Embedding.Vectors == kb.VectorsQdrant {
 		forNew = kb.VectorsQdrant
 	}
-	return q, forNew, nil
+	return q, forNew, n.metrics.VectorStore(monitor.Status)
 }

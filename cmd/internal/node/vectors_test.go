@@ -29,6 +29,9 @@ func withQdrant(addr string) func(*node.Config) {
 	}
 }
 
+// patientWithQdrant keeps a busy machine from causing a fallback.
+func patientWithQdrant(c *node.Config) { c.Qdrant.Timeout = 20 * time.Second }
+
 // onBothVectorStores runs a test with embedded vectors and, in the long tier, with Qdrant.
 func onBothVectorStores(t *testing.T, test func(t *testing.T, vectors func(*node.Config))) {
 	t.Helper()
@@ -37,7 +40,7 @@ func onBothVectorStores(t *testing.T, test func(t *testing.T, vectors func(*node
 		testsize.Long(t)
 		test(t, func(c *node.Config) {
 			withQdrant(qdranttest.New(t, "").Addr())(c)
-			c.Qdrant.Timeout = 20 * time.Second // a busy machine must not cause a fallback
+			patientWithQdrant(c)
 		})
 	})
 }

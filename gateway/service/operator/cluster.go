@@ -46,6 +46,9 @@ type Overview interface {
 	DeadLetter(ctx context.Context, tenant, kb, document string) error
 	// Resume ends the pause of a restored or copied cluster, and warns of what the restore has brought back.
 	Resume(ctx context.Context, keepRestored bool) (*v1.ResumeClusterResponse, error)
+	// RepairVectors works for some seconds, from a position that is opaque, and "" at the start. Its next_page_token is
+	// such a position.
+	RepairVectors(ctx context.Context, from string) (*v1.RepairVectorsResponse, error)
 }
 
 // ActivationQuery selects active grains.
@@ -71,6 +74,7 @@ const (
 	HealthRewound          = "DATABASE_REWOUND"
 	HealthGrainsFailing    = "GRAINS_FAILING"
 	HealthThrashing        = "INDEXES_THRASHING"
+	HealthVectorsLost      = "VECTORS_LOST"
 )
 
 // Stable reasons of advice, part of the API, in addition to the store's.

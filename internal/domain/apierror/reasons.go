@@ -9,6 +9,7 @@ const (
 	ReasonFileNotFound          = "FILE_NOT_FOUND"
 	ReasonArchiveInvalid        = "ARCHIVE_INVALID"
 	ReasonBackupNotScheduled    = "BACKUP_NOT_SCHEDULED"
+	ReasonNoVectorStore         = "VECTOR_STORE_NOT_CONFIGURED"
 	ReasonBackupRunning         = "BACKUP_RUNNING"
 	ReasonBackupInvalid         = "BACKUP_INVALID"
 	ReasonDocumentDuplicate     = "DOCUMENT_DUPLICATE"

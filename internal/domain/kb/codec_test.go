@@ -115,6 +115,13 @@ func samples() []kb.Event {
 		&kb.GenerationEnded{ID: 2, Declined: true},
 		&kb.VectorsCollected{Model: "m"},
 		&kb.StraysCollected{Until: epoch},
+		&kb.VectorsRecorded{VectorRecord: kb.VectorRecord{
+			Generation:  2,
+			UID:         "uid",
+			Collections: []kb.VectorCollection{{Model: "m", Space: 1, Dims: 384, ID: "id"}},
+			Complete:    true,
+			Abandoned:   true,
+		}},
 		&kb.VersionsExpired{},
 		&kb.ConnectorSet{ID: "s", Address: "https://example.com/", Pages: 5, Every: time.Hour, Paused: true},
 		&kb.ConnectorRemoved{ID: "s"},

@@ -302,6 +302,7 @@ func Events() []Event {
 		&TestQuestionsChanged{},
 		&TestRunRecorded{},
 		&StraysCollected{},
+		&VectorsRecorded{},
 		&VersionsExpired{},
 	}
 }

@@ -89,6 +89,7 @@ const (
 	FeatureShardBlocks
 
 	FeaturePartialAnswers
+	FeatureVectorRecords
 
 	FeatureLiveRestore
 
@@ -202,6 +203,8 @@ var features = [featureCount]struct {
 
 	// An earlier release would drop their counts whenever it saves the search log.
 	FeaturePartialAnswers: {FormatNinth, "listing the questions that were answered in part"},
+
+	FeatureVectorRecords: {FormatNinth, "recording which collections of Qdrant a knowledge base has filled"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -59,6 +59,8 @@ type generations struct {
 	Declined string      `json:"declined,omitempty"` // model of a cancelled reindex, which the server does not restart automatically
 	Unused   []string    `json:"unused,omitempty"`   // models whose vectors are to be removed
 	Strays   orphans     `json:"strays,omitzero"`
+
+	Records []VectorRecord `json:"records,omitempty"`
 }
 
 func firstGeneration(model, vectors string) generations {
@@ -289,6 +291,8 @@ func (gs *Generations) apply(at time.Time, e Event) (s generationSwitch, err err
 		return gs.applyEnded(at, e)
 	case *StraysCollected:
 		gs.applyOrphansCollected(e)
+	case *VectorsRecorded:
+		g.applyVectorsRecorded(e)
 	case *VectorsCollected:
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	}

@@ -33,7 +33,6 @@ type KB struct {
 	Tables      Tables
 	verified    verifiedAnswers
 
-	uid           string
 	name          string
 	descr         string
 	config        settings.Config
@@ -59,6 +58,7 @@ type KB struct {
 // identity is what the parts of a [KB] know about it.
 type identity struct {
 	id       string
+	uid      string // of this incarnation
 	phase    Phase
 	revision int64 // sequence number of the last applied event
 	firstSeq int64 // of the event that created this incarnation
@@ -222,6 +222,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		*GenerationRolledBack,
 		*GenerationEnded,
 		*StraysCollected,
+		*VectorsRecorded,
 		*VectorsCollected:
 		var s generationSwitch
 		if s, err = k.Generations.apply(at, e); s.kind != switchNone {

@@ -62,4 +62,5 @@ func (gs *Generations) applyOrphansCollected(e *StraysCollected) {
 		return
 	}
 	*s = orphans{}
+	gs.state.dropEndedRecords()
 }

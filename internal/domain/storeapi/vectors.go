@@ -2,6 +2,8 @@ package storeapi
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 )
 
@@ -37,6 +39,21 @@ type SpaceVector struct {
 	Vector []float32
 }
 
+// VectorCollection is the part of a [VectorStore] that holds one embedding space of a model, for all tenants.
+type VectorCollection struct {
+	Model string
+	Space uint8
+	Dims  int
+	// ID tells it from the collections that had its name before, or have it on another server.
+	ID string
+}
+
+// CollectionPoints is the number of a scope's points in a collection.
+type CollectionPoints struct {
+	VectorCollection
+	Points int64
+}
+
 // NearestQuery is a nearest-neighbor query.
 type NearestQuery struct {
 	Model   string
@@ -53,6 +70,9 @@ type NearestQuery struct {
 	Matches, Total int
 	// Score lists points whose cosine is returned regardless of distance and of Attempts.
 	Score []PointRef
+	// Filled lists the collections that have the scope's points. If one that is searched is missing or has
+	// another ID, the search fails with [ReasonVectorsLost].
+	Filled []VectorCollection
 }
 
 // VectorOutage is the availability of a [VectorStore].
@@ -79,6 +99,13 @@ type VectorStore interface {
 	// DeleteScopePoints deletes all points of the scope except those of the given models.
 	DeleteScopePoints(ctx context.Context, s Scope, but ...string) error
 
+	// CollectionID returns the current ID of a collection, or "" if it is missing. It ignores c.ID.
+	CollectionID(ctx context.Context, c VectorCollection) (string, error)
+	// FilledCollections lists the collections of a model that have points of the scope.
+	FilledCollections(ctx context.Context, s Scope, model string) ([]CollectionPoints, error)
+	// VerifyCollections fails with [ReasonVectorsLost] unless each of a scope's collections exists with its ID.
+	VerifyCollections(ctx context.Context, s Scope, filled []VectorCollection) error
+
 	// EraseDocumentPoints removes the points of all attempts of these documents, of every model. Unlike a
 	// deletion, an erasure fails unless every replica of the store has applied it.
 	EraseDocumentPoints(ctx context.Context, s Scope, documents []string) error
@@ -102,6 +129,7 @@ const (
 	ReasonVectorsTimeout      = "VECTOR_STORE_TIMEOUT"
 	ReasonVectorsUnauthorized = "VECTOR_STORE_UNAUTHORIZED"
 	ReasonVectorsRejected     = "VECTOR_STORE_REJECTED"
+	ReasonVectorsLost         = "VECTOR_STORE_LOST_VECTORS"
 )
 
 // VectorStoreError is a failure of the vector store. Every reason is treated as transient, because
@@ -122,3 +150,17 @@ func (e *VectorStoreError) Error() string {
 
 // Unwrap returns the cause.
 func (e *VectorStoreError) Unwrap() error { return e.Err }
+
+// LostVectorsError returns the error with [ReasonVectorsLost].
+func LostVectorsError() error {
+	return &VectorStoreError{
+		Reason:  ReasonVectorsLost,
+		Message: "The vector store has lost this knowledge base's vectors. Run granary cluster repair-vectors.",
+	}
+}
+
+// HasVectorReason reports whether err is a [VectorStoreError] with one of these reasons.
+func HasVectorReason(err error, reasons ...string) bool {
+	failure, ok := errors.AsType[*VectorStoreError](err)
+	return ok && slices.Contains(reasons, failure.Reason)
+}

@@ -359,7 +359,7 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 
 	if summary.Qdrant {
 		out.Notef(
-			"Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair",
+			"Qdrant is not part of the backup; after resuming, run: granary cluster repair-vectors",
 		)
 	}
 

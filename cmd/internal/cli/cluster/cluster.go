@@ -47,6 +47,7 @@ whole cluster. These commands require an operator token ("granary token issue --
 		newRetryCmd(a),
 		newResumeCmd(a),
 		newAcknowledgeRewindCmd(a),
+		newRepairVectorsCmd(a),
 		newCacheCmd(a),
 		newKeysCmd(a),
 		newBucketCmd(a),

@@ -18,12 +18,15 @@ func newCheckCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Check a knowledge base's vectors in Qdrant",
 		Long: `Reports documents whose vectors are missing from Qdrant, and orphaned vectors. Vectors of previous
 versions are removed automatically within 15 minutes. --repair writes the missing vectors without
-embedding again, and removes the orphans.`,
+embedding again, and removes the orphans. An operator can repair all knowledge bases at once with
+"granary cluster repair-vectors".`,
 		Example: `  granary kb check handbook
-  granary kb check handbook --repair`,
+  granary kb check handbook --repair
+  granary kb check handbook --fail-if-missing || echo "vectors are missing"`,
 		Args: cmdutil.ExactArgs("NAME"),
 	}
 	repair := cmd.Flags().Bool("repair", false, "write missing vectors and remove orphaned ones")
+	strict := cmd.Flags().Bool("fail-if-missing", false, "exit with 1 if vectors are missing or need a repair")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		sum := &granaryv1.CheckKnowledgeBaseResponse{}
 		for {
@@ -43,13 +46,22 @@ embedding again, and removes the orphans.`,
 			out.Notef("%s chunks written, %s remaining",
 				out.Number(sum.GetWrittenChunks()), out.Number(sum.GetMissingChunks()))
 		}
-		return out.Show(sum, nil, func() { printChecked(out, sum) })
+
+		err := out.Show(sum, nil, func() { printChecked(out, sum, args[0]) })
+		if err == nil && *strict && needsRepair(sum) {
+			return &cmdutil.Failure{Message: "the knowledge base needs a repair"}
+		}
+		return err
 	})
 	return cmd
 }
 
-func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse) {
-	if r.GetVectors() == "embedded" && r.GetDocuments() == 0 {
+func needsRepair(r *granaryv1.CheckKnowledgeBaseResponse) bool {
+	return r.GetLost() || r.GetMissingDocuments() > 0
+}
+
+func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse, name string) {
+	if r.GetVectors() == "embedded" && r.GetDocuments() == 0 && !r.GetLost() {
 		o.Notef("nothing to check: this knowledge base keeps its vectors in the built-in index, not in Qdrant")
 		return
 	}
@@ -67,5 +79,11 @@ func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse) {
 	)
 	if n := r.GetMissingDocuments(); n > 0 {
 		o.Notef("%s documents are missing vectors, including %s", o.Number(n), strings.Join(r.GetMissing(), ", "))
+	}
+	if r.GetLost() {
+		o.Notef("Qdrant has lost a collection: searches fall back to keyword search, and erasures get no receipts")
+	}
+	if needsRepair(r) {
+		o.Notef("to repair it, run: granary kb check %s --repair (for all tenants: granary cluster repair-vectors)", name)
 	}
 }

@@ -96,6 +96,9 @@ type CheckKnowledgeBaseResponse struct {
 	// included in the counts above.
 	WrittenChunks int64 `protobuf:"varint,8,opt,name=written_chunks,json=writtenChunks,proto3" json:"written_chunks,omitempty"`
 	RemovedChunks int64 `protobuf:"varint,9,opt,name=removed_chunks,json=removedChunks,proto3" json:"removed_chunks,omitempty"`
+	// A collection that the knowledge base has filled is missing, or was replaced. Until a repair,
+	// its searches fall back to keyword search, and its erasures get no receipts.
+	Lost          bool `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -193,6 +196,13 @@ func (x *CheckKnowledgeBaseResponse) GetRemovedChunks() int64 {
 	return 0
 }
 
+func (x *CheckKnowledgeBaseResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
 var File_granary_v1_check_proto protoreflect.FileDescriptor
 
 const file_granary_v1_check_proto_rawDesc = "" +
@@ -201,7 +211,7 @@ const file_granary_v1_check_proto_rawDesc = "" +
 	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\x85\x01\n" +
 	"\x19CheckKnowledgeBaseRequest\x12P\n" +
 	"\x04name\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x04name\x12\x16\n" +
-	"\x06repair\x18\x02 \x01(\bR\x06repair\"\xd2\x02\n" +
+	"\x06repair\x18\x02 \x01(\bR\x06repair\"\xe6\x02\n" +
 	"\x1aCheckKnowledgeBaseResponse\x12\x18\n" +
 	"\avectors\x18\x01 \x01(\tR\avectors\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
@@ -211,7 +221,9 @@ const file_granary_v1_check_proto_rawDesc = "" +
 	"\amissing\x18\x06 \x03(\tR\amissing\x12(\n" +
 	"\x10left_over_chunks\x18\a \x01(\x03R\x0eleftOverChunks\x12%\n" +
 	"\x0ewritten_chunks\x18\b \x01(\x03R\rwrittenChunks\x12%\n" +
-	"\x0eremoved_chunks\x18\t \x01(\x03R\rremovedChunksB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x0eremoved_chunks\x18\t \x01(\x03R\rremovedChunks\x12\x12\n" +
+	"\x04lost\x18\n" +
+	" \x01(\bR\x04lostB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_check_proto_rawDescOnce sync.Once

@@ -1482,7 +1482,8 @@ type HealthProblem struct {
 	// A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
 	// (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
 	// CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING,
-	// INDEXES_THRASHING or STORE_FULL. Later versions may add values.
+	// INDEXES_THRASHING, STORE_FULL, VECTOR_SHARDS_UNAVAILABLE, VECTOR_REPLICAS_DEAD,
+	// VECTOR_COPIES_MISSING or VECTORS_LOST. Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Human-readable description.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
@@ -4094,6 +4095,158 @@ func (x *ResumeClusterResponse) GetWarnings() []string {
 	return nil
 }
 
+type RepairVectorsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The previous response's next_page_token; empty to begin.
+	PageToken     string `protobuf:"bytes,1,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepairVectorsRequest) Reset() {
+	*x = RepairVectorsRequest{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepairVectorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepairVectorsRequest) ProtoMessage() {}
+
+func (x *RepairVectorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepairVectorsRequest.ProtoReflect.Descriptor instead.
+func (*RepairVectorsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *RepairVectorsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// What one call has done.
+type RepairVectorsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty when the repair has ended.
+	NextPageToken string `protobuf:"bytes,1,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Number of knowledge bases in Qdrant that now have all their vectors.
+	KnowledgeBaseCount int64 `protobuf:"varint,2,opt,name=knowledge_base_count,json=knowledgeBaseCount,proto3" json:"knowledge_base_count,omitempty"`
+	// Number of chunks whose vectors were written, and of orphaned ones that were removed.
+	WrittenChunks int64 `protobuf:"varint,3,opt,name=written_chunks,json=writtenChunks,proto3" json:"written_chunks,omitempty"`
+	RemovedChunks int64 `protobuf:"varint,4,opt,name=removed_chunks,json=removedChunks,proto3" json:"removed_chunks,omitempty"`
+	// The knowledge base that the call ended in, as TENANT/ID, and how many of its chunks are left.
+	Unfinished       string `protobuf:"bytes,5,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	UnfinishedChunks int64  `protobuf:"varint,6,opt,name=unfinished_chunks,json=unfinishedChunks,proto3" json:"unfinished_chunks,omitempty"`
+	// Number of shard replicas that Qdrant is copying.
+	CopyingCount int64 `protobuf:"varint,7,opt,name=copying_count,json=copyingCount,proto3" json:"copying_count,omitempty"`
+	// What could not be repaired, each with its remedy.
+	Problems      []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepairVectorsResponse) Reset() {
+	*x = RepairVectorsResponse{}
+	mi := &file_granary_v1_cluster_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepairVectorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepairVectorsResponse) ProtoMessage() {}
+
+func (x *RepairVectorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_cluster_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepairVectorsResponse.ProtoReflect.Descriptor instead.
+func (*RepairVectorsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *RepairVectorsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *RepairVectorsResponse) GetKnowledgeBaseCount() int64 {
+	if x != nil {
+		return x.KnowledgeBaseCount
+	}
+	return 0
+}
+
+func (x *RepairVectorsResponse) GetWrittenChunks() int64 {
+	if x != nil {
+		return x.WrittenChunks
+	}
+	return 0
+}
+
+func (x *RepairVectorsResponse) GetRemovedChunks() int64 {
+	if x != nil {
+		return x.RemovedChunks
+	}
+	return 0
+}
+
+func (x *RepairVectorsResponse) GetUnfinished() string {
+	if x != nil {
+		return x.Unfinished
+	}
+	return ""
+}
+
+func (x *RepairVectorsResponse) GetUnfinishedChunks() int64 {
+	if x != nil {
+		return x.UnfinishedChunks
+	}
+	return 0
+}
+
+func (x *RepairVectorsResponse) GetCopyingCount() int64 {
+	if x != nil {
+		return x.CopyingCount
+	}
+	return 0
+}
+
+func (x *RepairVectorsResponse) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type AcknowledgeRewindRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4102,7 +4255,7 @@ type AcknowledgeRewindRequest struct {
 
 func (x *AcknowledgeRewindRequest) Reset() {
 	*x = AcknowledgeRewindRequest{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[50]
+	mi := &file_granary_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4267,7 @@ func (x *AcknowledgeRewindRequest) String() string {
 func (*AcknowledgeRewindRequest) ProtoMessage() {}
 
 func (x *AcknowledgeRewindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[50]
+	mi := &file_granary_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4280,7 @@ func (x *AcknowledgeRewindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeRewindRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeRewindRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 type AcknowledgeRewindResponse struct {
@@ -4140,7 +4293,7 @@ type AcknowledgeRewindResponse struct {
 
 func (x *AcknowledgeRewindResponse) Reset() {
 	*x = AcknowledgeRewindResponse{}
-	mi := &file_granary_v1_cluster_proto_msgTypes[51]
+	mi := &file_granary_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4152,7 +4305,7 @@ func (x *AcknowledgeRewindResponse) String() string {
 func (*AcknowledgeRewindResponse) ProtoMessage() {}
 
 func (x *AcknowledgeRewindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_cluster_proto_msgTypes[51]
+	mi := &file_granary_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4165,7 +4318,7 @@ func (x *AcknowledgeRewindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeRewindResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeRewindResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AcknowledgeRewindResponse) GetReportCount() int64 {
@@ -4495,7 +4648,21 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\rkeep_restored\x18\x01 \x01(\bR\fkeepRestored\"M\n" +
 	"\x15ResumeClusterResponse\x12\x18\n" +
 	"\aresumed\x18\x01 \x01(\bR\aresumed\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"?\n" +
+	"\x14RepairVectorsRequest\x12'\n" +
+	"\n" +
+	"page_token\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\tpageToken\"\xcd\x02\n" +
+	"\x15RepairVectorsResponse\x12&\n" +
+	"\x0fnext_page_token\x18\x01 \x01(\tR\rnextPageToken\x120\n" +
+	"\x14knowledge_base_count\x18\x02 \x01(\x03R\x12knowledgeBaseCount\x12%\n" +
+	"\x0ewritten_chunks\x18\x03 \x01(\x03R\rwrittenChunks\x12%\n" +
+	"\x0eremoved_chunks\x18\x04 \x01(\x03R\rremovedChunks\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x05 \x01(\tR\n" +
+	"unfinished\x12+\n" +
+	"\x11unfinished_chunks\x18\x06 \x01(\x03R\x10unfinishedChunks\x12#\n" +
+	"\rcopying_count\x18\a \x01(\x03R\fcopyingCount\x12\x1a\n" +
+	"\bproblems\x18\b \x03(\tR\bproblems\"\x1a\n" +
 	"\x18AcknowledgeRewindRequest\">\n" +
 	"\x19AcknowledgeRewindResponse\x12!\n" +
 	"\freport_count\x18\x01 \x01(\x03R\vreportCount*\xae\x01\n" +
@@ -4524,7 +4691,7 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x10SharedCacheState\x12\"\n" +
 	"\x1eSHARED_CACHE_STATE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aSHARED_CACHE_STATE_DROPPED\x10\x01\x12\"\n" +
-	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xf7\r\n" +
+	"\x1eSHARED_CACHE_STATE_UNREACHABLE\x10\x022\xda\x0e\n" +
 	"\x0eClusterService\x12U\n" +
 	"\tListNodes\x12\x1c.granary.v1.ListNodesRequest\x1a\x1d.granary.v1.ListNodesResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12O\n" +
 	"\aGetView\x12\x1a.granary.v1.GetViewRequest\x1a\x1b.granary.v1.GetViewResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01\x12^\n" +
@@ -4542,7 +4709,8 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x0fRetryDeadLetter\x12\".granary.v1.RetryDeadLetterRequest\x1a#.granary.v1.RetryDeadLetterResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12g\n" +
 	"\x0fInvalidateCache\x12\".granary.v1.InvalidateCacheRequest\x1a#.granary.v1.InvalidateCacheResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12a\n" +
 	"\rFinishUpgrade\x12 .granary.v1.FinishUpgradeRequest\x1a!.granary.v1.FinishUpgradeResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12a\n" +
-	"\rResumeCluster\x12 .granary.v1.ResumeClusterRequest\x1a!.granary.v1.ResumeClusterResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12m\n" +
+	"\rResumeCluster\x12 .granary.v1.ResumeClusterRequest\x1a!.granary.v1.ResumeClusterResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12a\n" +
+	"\rRepairVectors\x12 .granary.v1.RepairVectorsRequest\x1a!.granary.v1.RepairVectorsResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02\x12m\n" +
 	"\x11AcknowledgeRewind\x12$.granary.v1.AcknowledgeRewindRequest\x1a%.granary.v1.AcknowledgeRewindResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -4558,7 +4726,7 @@ func file_granary_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_granary_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_granary_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                    // 0: granary.v1.NodeState
 	(GossipState)(0),                  // 1: granary.v1.GossipState
@@ -4615,36 +4783,38 @@ var file_granary_v1_cluster_proto_goTypes = []any{
 	(*FinishUpgradeResponse)(nil),     // 52: granary.v1.FinishUpgradeResponse
 	(*ResumeClusterRequest)(nil),      // 53: granary.v1.ResumeClusterRequest
 	(*ResumeClusterResponse)(nil),     // 54: granary.v1.ResumeClusterResponse
-	(*AcknowledgeRewindRequest)(nil),  // 55: granary.v1.AcknowledgeRewindRequest
-	(*AcknowledgeRewindResponse)(nil), // 56: granary.v1.AcknowledgeRewindResponse
-	(*durationpb.Duration)(nil),       // 57: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
-	(*ReplicaSet)(nil),                // 59: granary.v1.ReplicaSet
-	(GenerationState)(0),              // 60: granary.v1.GenerationState
-	(*GetScalingPlanRequest)(nil),     // 61: granary.v1.GetScalingPlanRequest
-	(*GetScalingPlanResponse)(nil),    // 62: granary.v1.GetScalingPlanResponse
+	(*RepairVectorsRequest)(nil),      // 55: granary.v1.RepairVectorsRequest
+	(*RepairVectorsResponse)(nil),     // 56: granary.v1.RepairVectorsResponse
+	(*AcknowledgeRewindRequest)(nil),  // 57: granary.v1.AcknowledgeRewindRequest
+	(*AcknowledgeRewindResponse)(nil), // 58: granary.v1.AcknowledgeRewindResponse
+	(*durationpb.Duration)(nil),       // 59: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 60: google.protobuf.Timestamp
+	(*ReplicaSet)(nil),                // 61: granary.v1.ReplicaSet
+	(GenerationState)(0),              // 62: granary.v1.GenerationState
+	(*GetScalingPlanRequest)(nil),     // 63: granary.v1.GetScalingPlanRequest
+	(*GetScalingPlanResponse)(nil),    // 64: granary.v1.GetScalingPlanResponse
 }
 var file_granary_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Node.state:type_name -> granary.v1.NodeState
 	1,  // 1: granary.v1.Node.gossip:type_name -> granary.v1.GossipState
-	57, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
-	58, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	59, // 2: granary.v1.Node.lease_age:type_name -> google.protobuf.Duration
+	60, // 3: granary.v1.Node.start_time:type_name -> google.protobuf.Timestamp
 	5,  // 4: granary.v1.ListNodesResponse.nodes:type_name -> granary.v1.Node
 	0,  // 5: granary.v1.ViewMember.state:type_name -> granary.v1.NodeState
 	8,  // 6: granary.v1.ClusterView.members:type_name -> granary.v1.ViewMember
 	9,  // 7: granary.v1.ClusterView.overrides:type_name -> granary.v1.ViewOverride
-	58, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
+	60, // 8: granary.v1.ClusterView.commit_time:type_name -> google.protobuf.Timestamp
 	10, // 9: granary.v1.GetViewResponse.view:type_name -> granary.v1.ClusterView
-	58, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
+	60, // 10: granary.v1.Placement.since_time:type_name -> google.protobuf.Timestamp
 	13, // 11: granary.v1.GetPlacementResponse.placement:type_name -> granary.v1.Placement
-	58, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
-	57, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
+	60, // 12: granary.v1.Activation.start_time:type_name -> google.protobuf.Timestamp
+	59, // 13: granary.v1.Activation.idle:type_name -> google.protobuf.Duration
 	16, // 14: granary.v1.ListActivationsResponse.activations:type_name -> granary.v1.Activation
 	2,  // 15: granary.v1.HealthProblem.state:type_name -> granary.v1.HealthState
 	3,  // 16: granary.v1.Breaker.state:type_name -> granary.v1.BreakerState
-	58, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
-	58, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
-	58, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
+	60, // 17: granary.v1.Breaker.since_time:type_name -> google.protobuf.Timestamp
+	60, // 18: granary.v1.Breaker.next_try_time:type_name -> google.protobuf.Timestamp
+	60, // 19: granary.v1.Breaker.last_failure_time:type_name -> google.protobuf.Timestamp
 	2,  // 20: granary.v1.ClusterHealth.state:type_name -> granary.v1.HealthState
 	19, // 21: granary.v1.ClusterHealth.problems:type_name -> granary.v1.HealthProblem
 	20, // 22: granary.v1.ClusterHealth.breakers:type_name -> granary.v1.Breaker
@@ -4657,9 +4827,9 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	29, // 29: granary.v1.MappedNode.builds:type_name -> granary.v1.GenerationBuild
 	27, // 30: granary.v1.MappedNode.resources:type_name -> granary.v1.NodeResources
 	28, // 31: granary.v1.NodeResources.knowledge_bases:type_name -> granary.v1.KnowledgeBaseResources
-	59, // 32: granary.v1.NodeResources.replica_sets:type_name -> granary.v1.ReplicaSet
-	60, // 33: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
-	58, // 34: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
+	61, // 32: granary.v1.NodeResources.replica_sets:type_name -> granary.v1.ReplicaSet
+	62, // 33: granary.v1.GenerationBuild.state:type_name -> granary.v1.GenerationState
+	60, // 34: granary.v1.GenerationBuild.begin_time:type_name -> google.protobuf.Timestamp
 	30, // 35: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
 	35, // 36: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
 	35, // 37: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
@@ -4667,10 +4837,10 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	40, // 39: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
 	40, // 40: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
 	41, // 41: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
-	58, // 42: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
+	60, // 42: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
 	44, // 43: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
 	4,  // 44: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
-	58, // 45: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
+	60, // 45: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
 	6,  // 46: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
 	11, // 47: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
 	14, // 48: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
@@ -4678,7 +4848,7 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	22, // 50: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
 	24, // 51: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
 	31, // 52: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
-	61, // 53: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
+	63, // 53: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
 	33, // 54: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
 	36, // 55: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
 	38, // 56: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
@@ -4688,27 +4858,29 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	49, // 60: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
 	51, // 61: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
 	53, // 62: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
-	55, // 63: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
-	7,  // 64: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
-	12, // 65: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
-	15, // 66: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
-	18, // 67: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
-	23, // 68: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
-	25, // 69: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
-	32, // 70: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
-	62, // 71: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
-	34, // 72: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
-	37, // 73: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
-	39, // 74: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
-	43, // 75: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
-	46, // 76: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
-	48, // 77: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
-	50, // 78: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
-	52, // 79: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
-	54, // 80: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
-	56, // 81: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
-	64, // [64:82] is the sub-list for method output_type
-	46, // [46:64] is the sub-list for method input_type
+	55, // 63: granary.v1.ClusterService.RepairVectors:input_type -> granary.v1.RepairVectorsRequest
+	57, // 64: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
+	7,  // 65: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
+	12, // 66: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
+	15, // 67: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
+	18, // 68: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
+	23, // 69: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
+	25, // 70: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
+	32, // 71: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
+	64, // 72: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
+	34, // 73: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
+	37, // 74: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
+	39, // 75: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
+	43, // 76: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
+	46, // 77: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
+	48, // 78: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
+	50, // 79: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
+	52, // 80: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
+	54, // 81: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
+	56, // 82: granary.v1.ClusterService.RepairVectors:output_type -> granary.v1.RepairVectorsResponse
+	58, // 83: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
+	65, // [65:84] is the sub-list for method output_type
+	46, // [46:65] is the sub-list for method input_type
 	46, // [46:46] is the sub-list for extension type_name
 	46, // [46:46] is the sub-list for extension extendee
 	0,  // [0:46] is the sub-list for field type_name
@@ -4731,7 +4903,7 @@ func file_granary_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_cluster_proto_rawDesc), len(file_granary_v1_cluster_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1454,8 +1454,8 @@ class ClusterService:
     accept. Any node can answer for the whole cluster.
 
     On a standalone server, methods fail with FAILED_PRECONDITION (CLUSTER_SINGLE_NODE). The
-    exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache, ResumeCluster
-    and the dead letter methods.
+    exceptions are GetClusterHealth, GetClusterMap, GetUsageReport, InvalidateCache, ResumeCluster,
+    RepairVectors and the dead letter methods.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -1569,6 +1569,13 @@ class ClusterService:
         Succeeds if the cluster is not paused.
         """
         return self._connection.call("granary.v1.ClusterService/ResumeCluster", request, v1.ResumeClusterResponse, timeout)
+
+    def repair_vectors(self, request: v1.RepairVectorsRequest, *, timeout: float | None = None) -> v1.RepairVectorsResponse:
+        """Repairs Qdrant for all tenants: writes missing vectors from the store, and then has Qdrant copy
+        the shards that lack replicas. A call works for some seconds; repeat it with next_page_token
+        until that is empty. Errors: FAILED_PRECONDITION (VECTOR_STORE_NOT_CONFIGURED), UNAVAILABLE.
+        """
+        return self._connection.call("granary.v1.ClusterService/RepairVectors", request, v1.RepairVectorsResponse, timeout)
 
     def acknowledge_rewind(self, request: v1.AcknowledgeRewindRequest | None = None, *, timeout: float | None = None) -> v1.AcknowledgeRewindResponse:
         """Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with

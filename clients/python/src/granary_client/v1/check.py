@@ -35,3 +35,6 @@ class CheckKnowledgeBaseResponse(Message):
     # included in the counts above.
     written_chunks: int = 0
     removed_chunks: int = 0
+    # A collection that the knowledge base has filled is missing, or was replaced. Until a repair,
+    # its searches fall back to keyword search, and its erasures get no receipts.
+    lost: bool = False

@@ -293,7 +293,8 @@ class HealthProblem(Message):
     # A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
     # (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
     # CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING,
-    # INDEXES_THRASHING or STORE_FULL. Later versions may add values.
+    # INDEXES_THRASHING, STORE_FULL, VECTOR_SHARDS_UNAVAILABLE, VECTOR_REPLICAS_DEAD,
+    # VECTOR_COPIES_MISSING or VECTORS_LOST. Later versions may add values.
     reason: str = ""
     # Human-readable description.
     message: str = ""
@@ -755,6 +756,32 @@ class ResumeClusterResponse(Message):
     # Set while a full restore has brought back erased or revoked items, and the operator has neither
     # replayed a ledger nor set keep_restored.
     warnings: list[str] = []
+
+
+class RepairVectorsRequest(Message):
+    """The request of the method with this name."""
+
+    # The previous response's next_page_token; empty to begin.
+    page_token: str = ""
+
+
+class RepairVectorsResponse(Message):
+    """What one call has done."""
+
+    # Empty when the repair has ended.
+    next_page_token: str = ""
+    # Number of knowledge bases in Qdrant that now have all their vectors.
+    knowledge_base_count: int = 0
+    # Number of chunks whose vectors were written, and of orphaned ones that were removed.
+    written_chunks: int = 0
+    removed_chunks: int = 0
+    # The knowledge base that the call ended in, as TENANT/ID, and how many of its chunks are left.
+    unfinished: str = ""
+    unfinished_chunks: int = 0
+    # Number of shard replicas that Qdrant is copying.
+    copying_count: int = 0
+    # What could not be repaired, each with its remedy.
+    problems: list[str] = []
 
 
 class AcknowledgeRewindRequest(Message):

@@ -2186,8 +2186,10 @@ type NodeDescription struct {
 	// Grains whose last load or commit failed recently, as "kind/tenant/id".
 	FailingGrains []string   `protobuf:"bytes,22,rep,name=failing_grains,json=failingGrains,proto3" json:"failing_grains,omitempty"`
 	BackupDuty    BackupDuty `protobuf:"varint,1370,opt,name=backup_duty,json=backupDuty,proto3,enum=granary.node.v1.BackupDuty" json:"backup_duty,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Knowledge bases whose vectors it has recently found to be lost in the vector store.
+	LostVectorScopes int64 `protobuf:"varint,1380,opt,name=lost_vector_scopes,json=lostVectorScopes,proto3" json:"lost_vector_scopes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NodeDescription) Reset() {
@@ -2386,6 +2388,13 @@ func (x *NodeDescription) GetBackupDuty() BackupDuty {
 		return x.BackupDuty
 	}
 	return BackupDuty_BACKUP_DUTY_UNSPECIFIED
+}
+
+func (x *NodeDescription) GetLostVectorScopes() int64 {
+	if x != nil {
+		return x.LostVectorScopes
+	}
+	return 0
 }
 
 // How busy the node was.
@@ -2996,7 +3005,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x05total\x18\x01 \x01(\x01R\x05total\x12\x1a\n" +
 	"\blocality\x18\x02 \x01(\x01R\blocality\x12\x1a\n" +
 	"\bheadroom\x18\x03 \x01(\x01R\bheadroom\x12\x1a\n" +
-	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\x94\a\n" +
+	"\bnearness\x18\x04 \x01(\x01R\bnearness\"\xc3\a\n" +
 	"\x0fNodeDescription\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -3030,7 +3039,9 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x0efailing_grains\x18\x16 \x03(\tR\rfailingGrains\x12=\n" +
 	"\vbackup_duty\x18\xda\n" +
 	" \x01(\x0e2\x1b.granary.node.v1.BackupDutyR\n" +
-	"backupDuty\"\x9d\x02\n" +
+	"backupDuty\x12-\n" +
+	"\x12lost_vector_scopes\x18\xe4\n" +
+	" \x01(\x03R\x10lostVectorScopes\"\x9d\x02\n" +
 	"\bNodeWork\x12\x12\n" +
 	"\x04used\x18\x01 \x03(\x02R\x04used\x12\x14\n" +
 	"\x05calls\x18\x02 \x01(\x03R\x05calls\x12!\n" +

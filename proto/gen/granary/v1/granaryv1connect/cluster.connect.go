@@ -70,6 +70,9 @@ const (
 	// ClusterServiceResumeClusterProcedure is the procedure name of the ClusterService's ResumeCluster
 	// RPC.
 	ClusterServiceResumeClusterProcedure = "/granary.v1.ClusterService/ResumeCluster"
+	// ClusterServiceRepairVectorsProcedure is the procedure name of the ClusterService's RepairVectors
+	// RPC.
+	ClusterServiceRepairVectorsProcedure = "/granary.v1.ClusterService/RepairVectors"
 	// ClusterServiceAcknowledgeRewindProcedure is the procedure name of the ClusterService's
 	// AcknowledgeRewind RPC.
 	ClusterServiceAcknowledgeRewindProcedure = "/granary.v1.ClusterService/AcknowledgeRewind"
@@ -212,6 +215,14 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	clusterServiceRepairVectorsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("RepairVectors"),
+			Procedure:        ClusterServiceRepairVectorsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 	clusterServiceAcknowledgeRewindSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -284,6 +295,10 @@ type ClusterServiceClient interface {
 	// cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
 	// Succeeds if the cluster is not paused.
 	ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error)
+	// Repairs Qdrant for all tenants: writes missing vectors from the store, and then has Qdrant copy
+	// the shards that lack replicas. A call works for some seconds; repeat it with next_page_token
+	// until that is empty. Errors: FAILED_PRECONDITION (VECTOR_STORE_NOT_CONFIGURED), UNAVAILABLE.
+	RepairVectors(context.Context, *v1.RepairVectorsRequest) (*v1.RepairVectorsResponse, error)
 	// Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with
 	// the lost writes.
 	AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error)
@@ -357,6 +372,10 @@ type ClusterServiceHandler interface {
 	// cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
 	// Succeeds if the cluster is not paused.
 	ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error)
+	// Repairs Qdrant for all tenants: writes missing vectors from the store, and then has Qdrant copy
+	// the shards that lack replicas. A call works for some seconds; repeat it with next_page_token
+	// until that is empty. Errors: FAILED_PRECONDITION (VECTOR_STORE_NOT_CONFIGURED), UNAVAILABLE.
+	RepairVectors(context.Context, *v1.RepairVectorsRequest) (*v1.RepairVectorsResponse, error)
 	// Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with
 	// the lost writes.
 	AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error)
@@ -384,6 +403,7 @@ func RegisterClusterServiceHandler(server *connect.Server, svc ClusterServiceHan
 		connect.Method{Spec: clusterServiceInvalidateCacheSpec(), Handler: adapter.invalidateCache},
 		connect.Method{Spec: clusterServiceFinishUpgradeSpec(), Handler: adapter.finishUpgrade},
 		connect.Method{Spec: clusterServiceResumeClusterSpec(), Handler: adapter.resumeCluster},
+		connect.Method{Spec: clusterServiceRepairVectorsSpec(), Handler: adapter.repairVectors},
 		connect.Method{Spec: clusterServiceAcknowledgeRewindSpec(), Handler: adapter.acknowledgeRewind},
 	)
 }
@@ -457,6 +477,10 @@ func (UnimplementedClusterServiceHandler) FinishUpgrade(context.Context, *v1.Fin
 
 func (UnimplementedClusterServiceHandler) ResumeCluster(context.Context, *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.ResumeCluster is not implemented")
+}
+
+func (UnimplementedClusterServiceHandler) RepairVectors(context.Context, *v1.RepairVectorsRequest) (*v1.RepairVectorsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ClusterService.RepairVectors is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) AcknowledgeRewind(context.Context, *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error) {
@@ -598,6 +622,14 @@ func (c *clusterServiceClient) FinishUpgrade(ctx context.Context, req *v1.Finish
 func (c *clusterServiceClient) ResumeCluster(ctx context.Context, req *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
 	var res v1.ResumeClusterResponse
 	if err := c.client.CallUnary(ctx, clusterServiceResumeClusterSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) RepairVectors(ctx context.Context, req *v1.RepairVectorsRequest) (*v1.RepairVectorsResponse, error) {
+	var res v1.RepairVectorsResponse
+	if err := c.client.CallUnary(ctx, clusterServiceRepairVectorsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -811,6 +843,18 @@ func (h clusterServiceHandler) resumeCluster(ctx context.Context, _ connect.Spec
 		return err
 	}
 	res, err := h.svc.ResumeCluster(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) repairVectors(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RepairVectorsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RepairVectors(ctx, &req)
 	if err != nil {
 		return err
 	}

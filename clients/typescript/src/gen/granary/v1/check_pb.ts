@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/check.proto.
  */
 export const file_granary_v1_check: GenFile = /*@__PURE__*/
-  fileDesc("ChZncmFuYXJ5L3YxL2NoZWNrLnByb3RvEgpncmFuYXJ5LnYxIjkKGUNoZWNrS25vd2xlZGdlQmFzZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIOCgZyZXBhaXIYAiABKAgi3gEKGkNoZWNrS25vd2xlZGdlQmFzZVJlc3BvbnNlEg8KB3ZlY3RvcnMYASABKAkSEQoJZG9jdW1lbnRzGAIgASgDEg4KBmNodW5rcxgDIAEoAxIWCg5taXNzaW5nX2NodW5rcxgEIAEoAxIZChFtaXNzaW5nX2RvY3VtZW50cxgFIAEoAxIPCgdtaXNzaW5nGAYgAygJEhgKEGxlZnRfb3Zlcl9jaHVua3MYByABKAMSFgoOd3JpdHRlbl9jaHVua3MYCCABKAMSFgoOcmVtb3ZlZF9jaHVua3MYCSABKANCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw");
+  fileDesc("ChZncmFuYXJ5L3YxL2NoZWNrLnByb3RvEgpncmFuYXJ5LnYxIjkKGUNoZWNrS25vd2xlZGdlQmFzZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIOCgZyZXBhaXIYAiABKAgi7AEKGkNoZWNrS25vd2xlZGdlQmFzZVJlc3BvbnNlEg8KB3ZlY3RvcnMYASABKAkSEQoJZG9jdW1lbnRzGAIgASgDEg4KBmNodW5rcxgDIAEoAxIWCg5taXNzaW5nX2NodW5rcxgEIAEoAxIZChFtaXNzaW5nX2RvY3VtZW50cxgFIAEoAxIPCgdtaXNzaW5nGAYgAygJEhgKEGxlZnRfb3Zlcl9jaHVua3MYByABKAMSFgoOd3JpdHRlbl9jaHVua3MYCCABKAMSFgoOcmVtb3ZlZF9jaHVua3MYCSABKAMSDAoEbG9zdBgKIAEoCEI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z");
 
 /**
  * @generated from message granary.v1.CheckKnowledgeBaseRequest
@@ -100,6 +100,14 @@ export type CheckKnowledgeBaseResponse = Message<"granary.v1.CheckKnowledgeBaseR
    * @generated from field: int64 removed_chunks = 9;
    */
   removedChunks: bigint;
+
+  /**
+   * A collection that the knowledge base has filled is missing, or was replaced. Until a repair,
+   * its searches fall back to keyword search, and its erasures get no receipts.
+   *
+   * @generated from field: bool lost = 10;
+   */
+  lost: boolean;
 };
 
 /**
