@@ -48,8 +48,8 @@ type PointWriter struct {
 	Attempt storeapi.Attempt
 	Model   string
 	// Record gets the collections that were written, before Write returns. It may be nil.
-	Record  func([]kb.VectorCollection)
-	shared  bool // another generation uses the attempt too, so its points must not be deleted
+	Record func([]kb.VectorCollection)
+	shared bool // another generation uses the attempt too, so its points must not be deleted
 
 	Cleared bool // Write has deleted the attempt's points of all models
 }

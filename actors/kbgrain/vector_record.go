@@ -98,7 +98,12 @@ func (r *vectorRecorder) abandonIfLost() {
 
 // recordRepair commits that all vectors are in the collections found, and calls done. The commit also ends the cached
 // results, which may lack what the repair has written.
-func (r *vectorRecorder) recordRepair(uid string, before []kb.VectorRecord, found []kb.VectorCollection, done func(error)) {
+func (r *vectorRecorder) recordRepair(
+	uid string,
+	before []kb.VectorRecord,
+	found []kb.VectorCollection,
+	done func(error),
+) {
 	events := r.kb.Generations.Repaired(before, found)
 	if len(events) == 0 || !r.mayRecord(uid) {
 		done(nil)
@@ -109,7 +114,12 @@ func (r *vectorRecorder) recordRepair(uid string, before []kb.VectorRecord, foun
 
 // verifyAround runs a deletion from the external vector store. It fails unless the store had the knowledge base's
 // collections before and afterwards, because a server without them confirms any deletion. It runs off the mailbox.
-func (b *base) verifyAround(ctx context.Context, scope storeapi.Scope, filled storeio.Filled, remove func() error) error {
+func (b *base) verifyAround(
+	ctx context.Context,
+	scope storeapi.Scope,
+	filled storeio.Filled,
+	remove func() error,
+) error {
 	before := filled.Verify(ctx, b.cfg.Vectors, scope)
 
 	// What the store does have goes now, even if the deletion has to be repeated.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
@@ -88,8 +88,8 @@ type Target struct {
 	HasAnswers    bool // some documents are verified answers
 
 	Index   *Index
-	Engine  *search.Index // the segments of Index
-	Overlay *Overlay      // of the requested revision or generation; nil: the present is searched
+	Engine  *search.Index  // the segments of Index
+	Overlay *Overlay       // of the requested revision or generation; nil: the present is searched
 	Filled  storeio.Filled // what the external vector store should have of it
 
 	Revision       int64

@@ -25,7 +25,10 @@ func TestTheContainerGuide_H2_H5(t *testing.T) {
 		docker run --rm --volume "$PWD/mine:/var/lib/granary" granary:VERSION`))
 
 	// The documents and the admin's token survive the way to production.
-	r.expect("https://kb.example.com", r.current.fill("VERSION", r.block("install", "Take a container to production", 0)))
+	r.expect(
+		"https://kb.example.com",
+		r.current.fill("VERSION", r.block("install", "Take a container to production", 0)),
+	)
 	r.run("granary ready --wait")
 	r.findOfficeFiles()
 }

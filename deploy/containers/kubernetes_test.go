@@ -94,7 +94,8 @@ func (o operator) newestBackup(listing string) string {
 func (o operator) expectNoBackupWarning() {
 	o.Helper()
 	report, _ := o.try("granary doctor --token-file keys/operator-token")
-	if !strings.Contains(report, "backup") || regexp.MustCompile(`(?mi)^(warning|error)\s.*backup`).MatchString(report) {
+	if !strings.Contains(report, "backup") ||
+		regexp.MustCompile(`(?mi)^(warning|error)\s.*backup`).MatchString(report) {
 		o.Errorf("doctor says:\n%s", report)
 	}
 }

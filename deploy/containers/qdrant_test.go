@@ -46,7 +46,13 @@ func TestTheChartSurvivesTheLossOfAnyQdrantVolume_E6_H1(t *testing.T) {
 
 	for pod := range 3 {
 		load.planned(fmt.Sprint("empty the volume of pod ", pod), func() {
-			o.change(strings.ReplaceAll(o.block("../runbooks/vector-shards", "Replace a volume", 0), "-1", fmt.Sprint("-", pod)))
+			o.change(
+				strings.ReplaceAll(
+					o.block("../runbooks/vector-shards", "Replace a volume", 0),
+					"-1",
+					fmt.Sprint("-", pod),
+				),
+			)
 			o.expectFailure("VECTOR_COPIES_MISSING", "granary cluster health")
 
 			o.run("granary cluster repair-vectors")

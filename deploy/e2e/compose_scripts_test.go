@@ -63,5 +63,8 @@ func TestComposeScriptsKeepAnInstallation_H2_H5(t *testing.T) {
 		tail -n 1 old/compose/compose.yaml`)
 
 	expect("# mine\nCOMPOSE_PROJECT_NAME=\"wiki\"\n", "cat old/compose/.env")
-	expect(`"tenant":"acme"`, `echo "$(cut -d . -f 2 old/compose/secrets/token)==" | tr _- /+ | base64 --decode || true`)
+	expect(
+		`"tenant":"acme"`,
+		`echo "$(cut -d . -f 2 old/compose/secrets/token)==" | tr _- /+ | base64 --decode || true`,
+	)
 }

@@ -24,7 +24,9 @@ const (
 )
 
 // ProblemKinds returns all kinds.
-func ProblemKinds() []ProblemKind { return []ProblemKind{ShardsUnavailable, ReplicasDead, CopiesMissing} }
+func ProblemKinds() []ProblemKind {
+	return []ProblemKind{ShardsUnavailable, ReplicasDead, CopiesMissing}
+}
 
 // Problem is a fault of a collection's shards.
 type Problem struct {

@@ -40,7 +40,11 @@ func TestThePeerThatLacksACollectionIsNotBelieved_E6_M4(t *testing.T) {
 	server := qdranttest.New(t, "")
 	s, ctx, a := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute}), t.Context(), attempt()
 	p := twoPoints[0]
-	query := storeapi.NearestQuery{Model: "m", Limit: 1, Vectors: []storeapi.SpaceVector{{Space: p.Space, Vector: p.Vectors[0]}}}
+	query := storeapi.NearestQuery{
+		Model:   "m",
+		Limit:   1,
+		Vectors: []storeapi.SpaceVector{{Space: p.Space, Vector: p.Vectors[0]}},
+	}
 
 	// Before the first write, there is no collection, and that is no fault.
 	_, _, err := s.NearestPoints(ctx, a.Scope, query)

@@ -128,7 +128,12 @@ func (s *Store) FilledCollections(
 
 	for _, name := range names {
 		c := storeapi.CollectionPoints{VectorCollection: storeapi.VectorCollection{Model: model}}
-		if _, err := fmt.Sscanf(strings.TrimPrefix(name, s.modelPrefix(model)), "%d_%d", &c.Dims, &c.Space); err != nil ||
+		if _, err := fmt.Sscanf(
+			strings.TrimPrefix(name, s.modelPrefix(model)),
+			"%d_%d",
+			&c.Dims,
+			&c.Space,
+		); err != nil ||
 			s.nameOf(c.VectorCollection) != name {
 			continue // such as an operator's copy
 		}

@@ -95,7 +95,9 @@ func (l layout) nextCopy(peers []uint64) *qd.ReplicateShard {
 }
 
 // ErrNoPeers means that the peers of Qdrant's cluster could not be listed.
-var ErrNoPeers = errors.New("cannot list Qdrant's nodes; set qdrant.http_url to its REST port, and let the nodes reach it")
+var ErrNoPeers = errors.New(
+	"cannot list Qdrant's nodes; set qdrant.http_url to its REST port, and let the nodes reach it",
+)
 
 // listPeers returns the peers of the cluster that its server can reach.
 func (s *Store) listPeers(ctx context.Context) (peers []uint64, err error) {

@@ -39,7 +39,7 @@ func Quantizations() []Quantization {
 
 // Config configures a [Store].
 type Config struct {
-	Address string        // host:port of its gRPC interface
+	Address string // host:port of its gRPC interface
 	// HTTPURL is that of its REST interface, which alone lists a cluster's peers. Only [Store.Replicate] needs it.
 	HTTPURL string
 	TLS     *tls.Config   // nil: without TLS

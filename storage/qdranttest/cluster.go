@@ -172,7 +172,9 @@ func (c *Cluster) Empty(n *Node) {
 	// The others may have to elect a leader first.
 	other := c.nextReady()
 	isRemoved := func(ctx context.Context) bool {
-		var cluster struct{ Peers map[string]struct{ URI string } }
+		var cluster struct {
+			Peers map[string]struct{ URI string }
+		}
 		if other.call(ctx, http.MethodGet, "/cluster", "", &cluster) != nil {
 			return false
 		}

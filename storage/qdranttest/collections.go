@@ -102,7 +102,7 @@ func (c collectionsService) Get(
 	info := &qd.CollectionInfo{
 		Status: qd.CollectionStatus_Green,
 		Config: &qd.CollectionConfig{
-			Params:     &qd.CollectionParams{
+			Params: &qd.CollectionParams{
 				VectorsConfig:     found.vectorsConfig,
 				ReplicationFactor: c.server.fault.replicationFactor(),
 			},

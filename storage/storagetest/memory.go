@@ -184,7 +184,9 @@ func (m *Memory) id() string {
 }
 
 // CollectionID implements [storeapi.VectorStore]. Every collection exists.
-func (m *Memory) CollectionID(context.Context, storeapi.VectorCollection) (string, error) { return m.id(), nil }
+func (m *Memory) CollectionID(context.Context, storeapi.VectorCollection) (string, error) {
+	return m.id(), nil
+}
 
 // FilledCollections implements [storeapi.VectorStore].
 func (m *Memory) FilledCollections(

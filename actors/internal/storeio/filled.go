@@ -46,7 +46,10 @@ func CollectionsOf(records ...kb.VectorRecord) (collections []storeapi.VectorCol
 
 // HasLost reports whether the record itself says that vectors are lost.
 func (f Filled) HasLost() bool {
-	return slices.ContainsFunc(f.Collections, func(c storeapi.VectorCollection) bool { return c.ID == kb.LostCollection })
+	return slices.ContainsFunc(
+		f.Collections,
+		func(c storeapi.VectorCollection) bool { return c.ID == kb.LostCollection },
+	)
 }
 
 // Verify fails with [storeapi.ReasonVectorsLost] unless the store has the expected collections.
@@ -55,7 +58,11 @@ func (f Filled) Verify(ctx context.Context, store storeapi.VectorStore, scope st
 	if err != nil {
 		return err
 	}
-	return store.VerifyCollections(ctx, scope, append(CollectionsOf(kb.VectorRecord{Collections: found}), f.Collections...))
+	return store.VerifyCollections(
+		ctx,
+		scope,
+		append(CollectionsOf(kb.VectorRecord{Collections: found}), f.Collections...),
+	)
 }
 
 // FindUnrecorded returns the collections that have the unrecorded vectors, or a lost one for a model whose are gone.

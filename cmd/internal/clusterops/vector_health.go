@@ -17,8 +17,14 @@ func (s *Service) lostVectorScopes() int64 {
 func (s *Service) vectorHealth(ctx context.Context, h healthReport, peers []*peer) {
 	for _, p := range peers {
 		if p.lostVectorScopes > 0 {
-			h.add(operator.HealthVectorsLost, degraded, p.name, p.lostVectorScopes,
-				"Qdrant has lost the vectors of knowledge bases on node %s. Run granary cluster repair-vectors.", p.name)
+			h.add(
+				operator.HealthVectorsLost,
+				degraded,
+				p.name,
+				p.lostVectorScopes,
+				"Qdrant has lost the vectors of knowledge bases on node %s. Run granary cluster repair-vectors.",
+				p.name,
+			)
 		}
 	}
 	if s.cfg.Qdrant == nil || s.cfg.Pause.IsPaused() {

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/storage/backup"
-	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/bucket"
+	"granary.dev/granary/storage/qdrant"
 )
 
 var update = flag.Bool("update", false, "regenerate the tables of docs/reference/metrics.md")

@@ -14,9 +14,12 @@ func (r *Registry) VectorStore(status func() qdrant.Status) error {
 			func(s qdrant.Status) float64 { return float64(s.LostScopes) }),
 	}
 
-	faulty := prometheus.NewDesc("granary_vector_store_faulty_collections",
+	faulty := prometheus.NewDesc(
+		"granary_vector_store_faulty_collections",
 		"Collections in Qdrant by their worst problem: VECTOR_SHARDS_UNAVAILABLE, VECTOR_REPLICAS_DEAD, VECTOR_COPIES_MISSING.",
-		[]string{"reason"}, nil)
+		[]string{"reason"},
+		nil,
+	)
 	for _, kind := range qdrant.ProblemKinds() {
 		count := func(s qdrant.Status) (n float64) {
 			for _, p := range s.Problems {

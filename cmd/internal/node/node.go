@@ -85,7 +85,7 @@ type Node struct {
 	redis *redis.Client // nil: nodes share no cache
 
 	qdrant *qdrant.Store // nil: there is no external vector store
-	reads gateway.Reads
+	reads  gateway.Reads
 
 	// Credentials and signatures.
 	secrets    nodekeys.Secrets // encrypted in the store

@@ -108,7 +108,12 @@ func (l *qdrantLoad) search(ctx context.Context, i int) {
 	}
 	for _, id := range l.ready {
 		if !slices.ContainsFunc(r.GetHits(), func(h *v1.Hit) bool { return h.GetDocument() == l.name(id) }) {
-			l.Errorf("%s: a search lacks %s, and does not say so: %d hits", time.Now().Format(time.TimeOnly), id, len(r.GetHits()))
+			l.Errorf(
+				"%s: a search lacks %s, and does not say so: %d hits",
+				time.Now().Format(time.TimeOnly),
+				id,
+				len(r.GetHits()),
+			)
 			return
 		}
 	}
@@ -145,7 +150,8 @@ func TestEachNodeOfARealQdrantClusterFailsInTurn_A9_E3_E6(t *testing.T) {
 		t.Helper()
 		began := time.Now()
 		for got := healthReasons(t, c.Nodes[0].Server); ; got = healthReasons(t, c.Nodes[0].Server) {
-			if len(reasons)+len(got) == 0 || slices.ContainsFunc(got, func(r string) bool { return slices.Contains(reasons, r) }) {
+			if len(reasons)+len(got) == 0 ||
+				slices.ContainsFunc(got, func(r string) bool { return slices.Contains(reasons, r) }) {
 				t.Logf("%s: %q after %v", what, got, time.Since(began).Round(time.Second))
 				break
 			}

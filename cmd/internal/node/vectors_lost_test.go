@@ -14,7 +14,7 @@ import (
 type lossEnv struct {
 	*testing.T
 	*nodetest.Server
-	qdrant  *qdranttest.Server
+	qdrant *qdranttest.Server
 }
 
 func newLossEnv(t *testing.T, kbs ...string) *lossEnv {
@@ -153,7 +153,7 @@ func TestOneRepairReachesAllKnowledgeBasesAndDeletedOnes_E6_M4(t *testing.T) {
 
 func TestAReindexEndsALoss_E6_M4(t *testing.T) {
 	for name, request := range map[string]*v1.RebuildKnowledgeBaseRequest{
-		"in Qdrant":           {Name: "farm", Rechunk: true},
+		"in Qdrant":            {Name: "farm", Rechunk: true},
 		"into Granary's index": {Name: "farm", Vectors: "embedded"},
 	} {
 		t.Run(name, func(t *testing.T) {

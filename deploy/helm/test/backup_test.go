@@ -45,7 +45,15 @@ func TestValuesThatWouldMisplaceBackupsAreRefused_O4(t *testing.T) {
 		"backup: {restoring: true}":                                                "needs backup.volume",
 		"{backup: {volume: {enabled: true}}, config: {backup: {directory: /mnt}}}": "replace config.backup.directory",
 	} {
-		helm := exec.CommandContext(t.Context(), tool(t, "helm"), "template", "granary", chart, "-f", valuesFile(t, values))
+		helm := exec.CommandContext(
+			t.Context(),
+			tool(t, "helm"),
+			"template",
+			"granary",
+			chart,
+			"-f",
+			valuesFile(t, values),
+		)
 		if out, err := helm.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v: %.300s", values, err, out)
 		}

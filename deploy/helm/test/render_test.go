@@ -26,9 +26,9 @@ const (
 
 // These installations have values that the chart of an earlier release rejects.
 const (
-	inACompany = "in a company's cluster"
-	withSlack  = "with the Slack bot"
-	onALaptop = "with a standalone database and a volume for backups"
+	inACompany  = "in a company's cluster"
+	withSlack   = "with the Slack bot"
+	onALaptop   = "with a standalone database and a volume for backups"
 	withBackups = "with backups in a bucket"
 )
 

@@ -84,6 +84,9 @@ func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse, na
 		o.Notef("Qdrant has lost a collection: searches fall back to keyword search, and erasures get no receipts")
 	}
 	if needsRepair(r) {
-		o.Notef("to repair it, run: granary kb check %s --repair (for all tenants: granary cluster repair-vectors)", name)
+		o.Notef(
+			"to repair it, run: granary kb check %s --repair (for all tenants: granary cluster repair-vectors)",
+			name,
+		)
 	}
 }

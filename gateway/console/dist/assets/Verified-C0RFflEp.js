@@ -1,1 +1,0 @@
-import{Mn as e}from"./index-c7OtZ1nt.js";import{t}from"./Badge-_bZt6aW0.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};
