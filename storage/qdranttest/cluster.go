@@ -169,26 +169,33 @@ func (c *Cluster) Empty(n *Node) {
 		c.t.Fatal(err)
 	}
 
-	// The others may have to elect a leader first.
-	other := c.nextReady()
-	isRemoved := func(ctx context.Context) bool {
-		var cluster struct {
-			Peers map[string]struct{ URI string }
+	// The others may have to elect a leader first, and each learns of the removal in its own time.
+	for _, other := range c.Nodes {
+		if !other.isReady.Load() {
+			continue
 		}
-		if other.call(ctx, http.MethodGet, "/cluster", "", &cluster) != nil {
+
+		isRemoved := func(ctx context.Context) bool { return other.removePeer(ctx, n.uri) }
+		if err := other.process.Await(c.t.Context(), startTime, isRemoved); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// removePeer reports whether the node knows no peer with an address, and otherwise asks it to remove that one.
+func (n *Node) removePeer(ctx context.Context, uri string) bool {
+	var cluster struct{ Peers map[string]struct{ URI string } }
+	if n.call(ctx, http.MethodGet, "/cluster", "", &cluster) != nil {
+		return false
+	}
+
+	for id, peer := range cluster.Peers {
+		if peer.URI == uri+"/" {
+			_ = n.call(ctx, http.MethodDelete, "/cluster/peer/"+id+"?force=true", "", nil)
 			return false
 		}
-		for id, peer := range cluster.Peers {
-			if peer.URI == n.uri+"/" {
-				_ = other.call(ctx, http.MethodDelete, "/cluster/peer/"+id+"?force=true", "", nil)
-				return false
-			}
-		}
-		return true
 	}
-	if err := other.process.Await(c.t.Context(), startTime, isRemoved); err != nil {
-		c.t.Fatal(err)
-	}
+	return true
 }
 
 // Replicas counts the points of a document in each replica that a ready node has. It asks those themselves, and not
