@@ -131,7 +131,7 @@ func (c *Cluster) Start(n *Node) {
 	if other := c.nextReady(); other != nil {
 		n.args = append(n.args, "--bootstrap", other.uri)
 	}
-	n.Program.Start()
+	n.Start()
 
 	isReady := func(ctx context.Context) bool { return n.call(ctx, http.MethodGet, "/readyz", "", nil) == nil }
 	if err := n.process.Await(c.t.Context(), startTime, isReady); err != nil {
@@ -184,7 +184,9 @@ func (c *Cluster) Empty(n *Node) {
 
 // removePeer reports whether the node knows no peer with an address, and otherwise asks it to remove that one.
 func (n *Node) removePeer(ctx context.Context, uri string) bool {
-	var cluster struct{ Peers map[string]struct{ URI string } }
+	var cluster struct {
+		Peers map[string]struct{ URI string }
+	}
 	if n.call(ctx, http.MethodGet, "/cluster", "", &cluster) != nil {
 		return false
 	}

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Fault is a state of a cluster, which the fake imitates as three nodes of Qdrant 1.18.3 showed it. With any of them,
-// a collection has one shard and a replication factor of 2.
+// Fault is a state of a cluster, as it appears to a client of Qdrant 1.18.3. With any of them, a collection has one
+// shard and a replication factor of 2.
 type Fault int
 
 // The faults.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -26,6 +27,11 @@ const (
 	// repairTime is the time after which a call begins no further knowledge base.
 	repairTime = 2 * time.Second
 	repairPage = 100
+
+	// breakerTime is the time that the circuit breaker of a knowledge base's node gets to close. It is open if writes
+	// failed just before the repair deleted a broken collection.
+	breakerTime  = 10 * time.Second
+	breakerRetry = 500 * time.Millisecond
 )
 
 // RepairVectors implements operator.Overview.
@@ -52,24 +58,29 @@ func (s *Service) RepairVectors(ctx context.Context, from string) (*v1.RepairVec
 
 // prepareRepair fails at once if Qdrant could take no vectors, instead of for each knowledge base in turn.
 func (s *Service) prepareRepair(ctx context.Context) error {
-	refuse := func(why string) error {
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s", why)
-	}
-
 	if err := s.cfg.Qdrant.DropBrokenCollections(ctx); err != nil {
-		return refuse(describeVectorError(err))
+		return refuseRepair(describeVectorError(err))
 	}
+	return s.checkShards(ctx)
+}
+
+// checkShards fails unless every shard has an active replica.
+func (s *Service) checkShards(ctx context.Context) error {
 	problems, err := s.cfg.Qdrant.Inspect(ctx)
 	if err != nil {
-		return refuse(describeVectorError(err))
+		return refuseRepair(describeVectorError(err))
 	}
 
 	for _, p := range problems {
 		if p.Kind == qdrant.ShardsUnavailable {
-			return refuse(fmt.Sprintf("%s. %s", p, p.Remedy()))
+			return refuseRepair(fmt.Sprintf("%s. %s", p, p.Remedy()))
 		}
 	}
 	return nil
+}
+
+func refuseRepair(why string) error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s", why)
 }
 
 // refill repairs the knowledge bases that follow after, which is TENANT/ID or "".
@@ -98,9 +109,7 @@ func (s *Service) refill(ctx context.Context, after string) (*v1.RepairVectorsRe
 // refillOne adds what it did to out, and reports whether it is done with the knowledge base.
 func (s *Service) refillOne(ctx context.Context, id storeapi.Identity, out *v1.RepairVectorsResponse) bool {
 	name := id.Tenant + "/" + id.ID
-	reply, err := grain.AskKB(ctx, s.cfg.Asker, id.Tenant, id.ID, &nodev1.KnowledgeBaseCall{
-		Operation: &nodev1.KnowledgeBaseCall_Check{Check: &v1.CheckKnowledgeBaseRequest{Repair: true}},
-	})
+	checked, err := s.askForRepair(ctx, id)
 	if apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 		return true
 	}
@@ -109,7 +118,6 @@ func (s *Service) refillOne(ctx context.Context, id storeapi.Identity, out *v1.R
 		return true
 	}
 
-	checked := reply.GetChecked()
 	out.WrittenChunks += checked.GetWrittenChunks()
 	out.RemovedChunks += checked.GetRemovedChunks()
 	if checked.GetWrittenChunks() > 0 {
@@ -128,6 +136,23 @@ func (s *Service) refillOne(ctx context.Context, id storeapi.Identity, out *v1.R
 		out.KnowledgeBaseCount++
 	}
 	return true
+}
+
+// askForRepair retries only while Qdrant is healthy, so that an outage does not cost each knowledge base the wait.
+func (s *Service) askForRepair(ctx context.Context, id storeapi.Identity) (*v1.CheckKnowledgeBaseResponse, error) {
+	for began := time.Now(); ; {
+		reply, err := grain.AskKB(ctx, s.cfg.Asker, id.Tenant, id.ID, &nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Check{Check: &v1.CheckKnowledgeBaseRequest{Repair: true}},
+		})
+		mayRetry := apierror.Is(err, apierror.ReasonUnavailable) && time.Since(began) < breakerTime
+		if !mayRetry || s.checkShards(ctx) != nil {
+			return reply.GetChecked(), err
+		}
+
+		if err := ctxtime.Sleep(ctx, breakerRetry); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // dropCachedResults is needed while an upgrade can be rolled back. Afterwards, a repair's commit outdates them.

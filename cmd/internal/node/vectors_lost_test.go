@@ -151,6 +151,23 @@ func TestOneRepairReachesAllKnowledgeBasesAndDeletedOnes_E6_M4(t *testing.T) {
 	await(func() bool { return env.receipts() > 0 })
 }
 
+func TestARepairWaitsForTheCircuitBreaker_E6(t *testing.T) {
+	env := newLossEnv(t, "farm")
+	env.qdrant.SetFault(qdranttest.ShardDown)
+	for name, text := range farm {
+		env.AddText(t, "farm", name+" again", text+" Again.")
+	}
+	await(func() bool { return slices.Contains(healthReasons(t, env.Server), "DEPENDENCY_AWAY") })
+
+	// That is the state right after a repair has deleted a collection that lost a shard.
+	env.qdrant.Swap()
+	env.qdrant.SetFault(qdranttest.NoFault)
+	if problems := repairVectors(t, env.Operator); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	env.expectLost("farm", "cereals", false)
+}
+
 func TestAReindexEndsALoss_E6_M4(t *testing.T) {
 	for name, request := range map[string]*v1.RebuildKnowledgeBaseRequest{
 		"in Qdrant":            {Name: "farm", Rechunk: true},
