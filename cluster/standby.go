@@ -72,7 +72,8 @@ func (l *incarnation) mustStandBy() bool {
 func (l *incarnation) hasHeardOfMembers(view protocol.View) bool {
 	heard := l.gossip.members()
 	return !slices.ContainsFunc(view.Members, func(m protocol.Member) bool {
-		isMember := func(peer gossip.Member) bool { return peer.ID == m.NodeID.String() }
+		id := m.NodeID
+		isMember := func(peer gossip.Member) bool { return peer.ID == id.String() }
 		return m.State.Active() && m.Name != l.id.Name && !slices.ContainsFunc(heard, isMember)
 	})
 }

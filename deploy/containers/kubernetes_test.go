@@ -250,8 +250,9 @@ func TestTheChartIsUpgradedFromTheLastRelease_H3_H5_O4(t *testing.T) {
 		store := os.Getenv("NODE_IP") + ":9000"
 		o.run(`
 			mkdir -p s3/backups
-			rclone serve s3 s3 --addr ` + store + ` --auth-key id,secret >rclone.log 2>&1 &
-			kubectl create secret generic granary-backup -n granary --from-literal={access-key-id=id,secret-access-key=secret}`)
+			rclone serve s3 s3 --addr ` + store + ` --auth-key backup-id,backup-secret >rclone.log 2>&1 &
+			kubectl create secret generic granary-backup -n granary \
+				--from-literal={access-key-id=backup-id,secret-access-key=backup-secret}`)
 
 		values := o.block("kubernetes-backup", "Back up", 1) + "config: {backup: {directory: ''}}"
 		o.write("backup.yaml", strings.Replace(values, "https://s3.eu-central-1.amazonaws.com", "http://"+store, 1))

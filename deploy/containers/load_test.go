@@ -21,7 +21,8 @@ type load struct {
 	requests int
 	slowest  time.Duration
 	failures []failure
-	written  []string // the ids of the documents that the server has acknowledged
+	written  []string           // the ids of the documents that the server has acknowledged
+	begun    map[bool]time.Time // when each client began the last request that has ended
 }
 
 type failure struct {
@@ -31,7 +32,7 @@ type failure struct {
 
 // startLoad needs the knowledge base "handbook".
 func (r *reader) startLoad(url, tokenFile string) *load {
-	l := &load{r: r, url: url, token: strings.TrimSpace(r.run("cat " + tokenFile))}
+	l := &load{r: r, url: url, token: strings.TrimSpace(r.run("cat " + tokenFile)), begun: map[bool]time.Time{}}
 	ctx, cancel := context.WithCancel(r.Context())
 	var clients sync.WaitGroup
 	l.stop = func() { cancel(); clients.Wait() }
@@ -63,6 +64,7 @@ func (l *load) runClient(ctx context.Context, reusesConnection bool) {
 
 		l.mu.Lock()
 		l.requests++
+		l.begun[reusesConnection] = start
 		l.slowest = max(l.slowest, took)
 		if err != nil {
 			text := fmt.Sprintf("%s %s after %v: %v", start.Format("15:04:05.000"), method, took, err)
@@ -109,18 +111,29 @@ func (l *load) during(name string, step func()) []failure {
 	l.r.Helper()
 	start := time.Now()
 	step()
+	l.awaitRequestsAfter(time.Now())
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.r.Logf("%s: %v, %d of %d requests failed, the slowest took %v",
 		name, time.Since(start).Round(time.Second), len(l.failures), l.requests, l.slowest.Round(time.Millisecond))
-	if l.requests == 0 {
-		l.r.Errorf("%s: no request was answered", name)
-	}
 
 	failures := l.failures
 	l.requests, l.slowest, l.failures = 0, 0, nil
 	return failures
+}
+
+// awaitRequestsAfter makes a request that a step has held up count for that step. The clients' timeout bounds the wait.
+func (l *load) awaitRequestsAfter(end time.Time) {
+	for {
+		l.mu.Lock()
+		done := l.begun[true].After(end) && l.begun[false].After(end)
+		l.mu.Unlock()
+		if done {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // planned runs a step that must fail no request.

@@ -162,10 +162,10 @@ func (gs *Generations) replaceRecord(r VectorRecord) []Event {
 }
 
 func (g *generations) applyVectorsRecorded(e *VectorsRecorded) {
-	others := slices.DeleteFunc(slices.Clone(g.Records), func(r VectorRecord) bool {
+	g.Records = slices.DeleteFunc(slices.Clone(g.Records), func(r VectorRecord) bool {
 		return r.Generation == e.Generation
 	})
-	g.Records = append(others, e.VectorRecord)
+	g.Records = append(g.Records, e.VectorRecord)
 }
 
 // dropEndedRecords forgets the generations that have ended, once their orphans are collected.
