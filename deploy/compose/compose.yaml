@@ -12,12 +12,10 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
   stop_grace_period: 1m
+  env_file: .env # a name without a value below would unset the complete image's HF_HUB_OFFLINE
   environment:
     - GRANARY_CONFIG=/etc/granary/granary.yaml # for `docker compose exec n1 granary backup list`
-    # These come from .env, if they are set there.
     - GRANARY_AUDIT_KEY_FILE
-    - HF_ENDPOINT
-    - HF_HUB_OFFLINE
   depends_on:
     postgres: {condition: service_healthy}
   healthcheck:

@@ -77,6 +77,7 @@ if [ -x "${GRANARY_TEST_QDRANT:-}" ]; then
 	install -D "$GRANARY_TEST_QDRANT" "$scratch/qdrant/qdrant"
 	add_programs /bin/bash /bin/grep "$scratch/qdrant/qdrant"
 	mv "$root$scratch/qdrant" "$root"
+	install -D -m 644 {,"$root"}/etc/ssl/certs/ca-certificates.crt # Qdrant does not start without them
 	save_image qdrant 'Env: ["PATH=/bin", "RUN_MODE=production", "QDRANT__SERVICE__GRPC_PORT=6334"], WorkingDir: "/qdrant"' \
 		$(tags_of qdrant/qdrant | grep unprivileged)
 fi

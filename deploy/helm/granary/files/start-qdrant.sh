@@ -9,6 +9,7 @@ founder=${PODS%% *}
 uri=http://$SELF:6335
 state=$QDRANT__STORAGE__STORAGE_PATH/raft_state.json
 empty_port=6336
+scratch=/qdrant/storage/placeholder
 
 # A member has seen an election. A failed attempt to join also leaves the file, with term 0.
 if grep -qs '"term":[1-9]' "$state"; then
@@ -46,13 +47,13 @@ all_others_are_empty() {
 start() {
 	kill -KILL "$placeholder" 2>/dev/null
 	wait
-	rm -rf /qdrant/storage/placeholder
+	rm -rf "$scratch" "$scratch.log"
 	exec /qdrant/qdrant --uri "$uri" "$@"
 }
 
 # An open port is how this pod shows that it is empty. A Qdrant outside any cluster keeps it open.
 QDRANT__CLUSTER__ENABLED=false QDRANT__SERVICE__HTTP_PORT=$empty_port QDRANT__SERVICE__GRPC_PORT=6337 \
-	QDRANT__STORAGE__STORAGE_PATH=/qdrant/storage/placeholder /qdrant/qdrant >/dev/null 2>&1 &
+	QDRANT__STORAGE__STORAGE_PATH=$scratch /qdrant/qdrant >"$scratch.log" 2>&1 &
 placeholder=$!
 trap 'exit 0' TERM
 
@@ -65,6 +66,10 @@ while true; do
 	done
 	if [ "$SELF" = "$founder" ] && all_others_are_empty; then
 		start
+	fi
+	if ! kill -0 "$placeholder" 2>/dev/null; then
+		cat "$scratch.log"
+		exit 1
 	fi
 	sleep 2
 done
