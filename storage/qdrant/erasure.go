@@ -26,11 +26,13 @@ func (s *Store) EraseDocumentPoints(ctx context.Context, sc storeapi.Scope, docu
 
 // EraseScopePoints implements [storeapi.VectorStore].
 func (s *Store) EraseScopePoints(ctx context.Context, sc storeapi.Scope) error {
+	s.dismissWitnesses(func(w witness) bool { return w.scope == sc })
 	return s.erase(ctx, singleFilter(scopeFilter(sc)))
 }
 
 // EraseTenantPoints implements [storeapi.VectorStore].
 func (s *Store) EraseTenantPoints(ctx context.Context, tenant string) error {
+	s.dismissWitnesses(func(w witness) bool { return w.scope.Tenant == tenant })
 	return s.erase(ctx, singleFilter(tenantFilter(tenant)))
 }
 

@@ -56,7 +56,8 @@ func (p Problem) Remedy() string {
 // inspectTimeout bounds each request of an inspection. A frozen peer makes them wait that long.
 const inspectTimeout = 2 * time.Second
 
-// Inspect lists the problems of this store's collections. It fails if the server cannot be asked.
+// Inspect lists the problems of this store's collections. It fails if the server cannot be asked. It also brings
+// [Store.LostScopes] up to date.
 func (s *Store) Inspect(ctx context.Context) ([]Problem, error) {
 	// What fails here is a finding, and the breakers must not hide it either.
 	ctx = withoutBreaker(ctx)
@@ -64,6 +65,7 @@ func (s *Store) Inspect(ctx context.Context) ([]Problem, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.checkWitnesses(ctx)
 
 	var mu sync.Mutex
 	var problems []Problem

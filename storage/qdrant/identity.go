@@ -90,6 +90,10 @@ func (s *Store) VerifyCollections(ctx context.Context, sc storeapi.Scope, filled
 	}
 
 	s.losses.forget(sc)
+	s.dismissWitnesses(func(w witness) bool {
+		hasID := func(c storeapi.VectorCollection) bool { return c.ID == w.id }
+		return w.scope == sc && !slices.ContainsFunc(filled, hasID)
+	})
 	return nil
 }
 
@@ -97,6 +101,7 @@ func (s *Store) VerifyCollections(ctx context.Context, sc storeapi.Scope, filled
 func (s *Store) verifySearched(ctx context.Context, search *spaceSearch, wantID string, searchErr error) error {
 	// An empty result is what another server gives, so it always needs a fresh ID.
 	if searchErr == nil && len(search.near) > 0 && s.hasRecentID(search.collection, wantID) {
+		s.witnesses.Store(search.collection, witness{search.scope, wantID})
 		return nil
 	}
 	if searchErr != nil && !isNotFound(searchErr) {
@@ -108,10 +113,15 @@ func (s *Store) verifySearched(ctx context.Context, search *spaceSearch, wantID 
 	defer cancel()
 
 	id, err := s.readID(callCtx, search.collection)
-	if err == nil && id != wantID {
+	if err != nil {
+		return storeError(ctx, err)
+	}
+	if id != wantID {
 		return s.reportLoss(search.scope)
 	}
-	return storeError(ctx, cmp.Or(err, searchErr))
+
+	s.witnesses.Store(search.collection, witness{search.scope, id})
+	return storeError(ctx, searchErr)
 }
 
 // FilledCollections implements [storeapi.VectorStore].
@@ -128,13 +138,8 @@ func (s *Store) FilledCollections(
 
 	for _, name := range names {
 		c := storeapi.CollectionPoints{VectorCollection: storeapi.VectorCollection{Model: model}}
-		if _, err := fmt.Sscanf(
-			strings.TrimPrefix(name, s.modelPrefix(model)),
-			"%d_%d",
-			&c.Dims,
-			&c.Space,
-		); err != nil ||
-			s.nameOf(c.VectorCollection) != name {
+		_, err := fmt.Sscanf(strings.TrimPrefix(name, s.modelPrefix(model)), "%d_%d", &c.Dims, &c.Space)
+		if err != nil || s.nameOf(c.VectorCollection) != name {
 			continue // such as an operator's copy
 		}
 

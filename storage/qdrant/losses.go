@@ -1,6 +1,7 @@
 package qdrant
 
 import (
+	"context"
 	"maps"
 	"sync"
 	"time"
@@ -45,7 +46,36 @@ func (s *Store) reportLoss(sc storeapi.Scope) error {
 	return storeapi.LostVectorsError()
 }
 
-// LostScopes counts the knowledge bases whose recent searches or erasures have found their vectors to be lost.
+// witness is the last knowledge base that has searched a collection, which then had an ID.
+type witness struct {
+	scope storeapi.Scope
+	id    string
+}
+
+// checkWitnesses notes the loss of a collection without waiting for the next search of it.
+func (s *Store) checkWitnesses(ctx context.Context) {
+	for name, last := range s.witnesses.Range {
+		callCtx, cancel := context.WithTimeout(ctx, inspectTimeout)
+		id, err := s.readID(callCtx, name.(string))
+		cancel()
+
+		// It testifies once, because its knowledge base may move to another node, and be repaired there.
+		if w := last.(witness); err == nil && id != w.id && s.witnesses.CompareAndDelete(name, last) {
+			_ = s.reportLoss(w.scope)
+		}
+	}
+}
+
+// dismissWitnesses forgets the witnesses that no longer need their collections, after a repair or an erasure.
+func (s *Store) dismissWitnesses(isOutdated func(witness) bool) {
+	for name, last := range s.witnesses.Range {
+		if isOutdated(last.(witness)) {
+			s.witnesses.CompareAndDelete(name, last)
+		}
+	}
+}
+
+// LostScopes counts the knowledge bases whose vectors were recently found to be lost.
 func (s *Store) LostScopes() int {
 	s.losses.mu.Lock()
 	defer s.losses.mu.Unlock()

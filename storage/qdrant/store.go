@@ -76,6 +76,7 @@ type Store struct {
 	settings    settingsCache
 	guard       guard
 	losses      losses
+	witnesses   sync.Map // witness by collection
 }
 
 // Open creates a store. It connects on first use, and reconnects automatically.

@@ -15,16 +15,10 @@ func (s *Service) lostVectorScopes() int64 {
 
 // vectorHealth adds the problems of Qdrant. All of them leave keyword search working.
 func (s *Service) vectorHealth(ctx context.Context, h healthReport, peers []*peer) {
+	const lost = "Qdrant has lost the vectors of knowledge bases on node %s. Run granary cluster repair-vectors."
 	for _, p := range peers {
 		if p.lostVectorScopes > 0 {
-			h.add(
-				operator.HealthVectorsLost,
-				degraded,
-				p.name,
-				p.lostVectorScopes,
-				"Qdrant has lost the vectors of knowledge bases on node %s. Run granary cluster repair-vectors.",
-				p.name,
-			)
+			h.add(operator.HealthVectorsLost, degraded, p.name, p.lostVectorScopes, lost, p.name)
 		}
 	}
 	if s.cfg.Qdrant == nil || s.cfg.Pause.IsPaused() {

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/qdrant"
 )
 
 const (
@@ -43,18 +44,24 @@ func Peer(node, gossipAddress string, call func(context.Context) error) Check {
 
 const actorsFix = "Open cluster.actors between all nodes, and check cluster.advertise and that their certificates have the same CA."
 
+const vectorsFix = `Once Qdrant's nodes are up, run "granary cluster repair-vectors"; see docs/runbooks/vector-shards.md.`
+
 var healthFixes = map[string]string{
-	operator.HealthStoreUnavailable: "Restore the database; see docs/runbooks/database-down.md.",
-	operator.HealthStoreFull:        diskFix,
-	operator.HealthLeaseMissing:     "Check the node's connection to the database, and its CPU load.",
-	operator.HealthUnreachable:      "Restart the node, or repair its network. Its partitions move when its lease expires.",
-	operator.HealthThrashing:        `Raise memory.indexes or add nodes. "granary cluster top" lists the largest indexes.`,
-	operator.HealthMoving:           "Wait until rebalancing has finished.",
-	operator.HealthHandovers:        "Wait until the hand-off has finished.",
-	operator.HealthDeadLetters:      `List them with "granary cluster dead-letters", and retry or delete them.`,
-	operator.HealthDependencyAway:   "Restore the service; see docs/runbooks/service-unavailable.md.",
-	operator.HealthPaused:           `If this cluster has replaced the original, run "granary cluster resume".`,
-	operator.HealthRewound:          "Review the lost writes; see docs/runbooks/database-rewound.md.",
+	operator.HealthStoreUnavailable:  "Restore the database; see docs/runbooks/database-down.md.",
+	operator.HealthStoreFull:         diskFix,
+	operator.HealthLeaseMissing:      "Check the node's connection to the database, and its CPU load.",
+	operator.HealthUnreachable:       "Restart the node, or repair its network. Its partitions move when its lease expires.",
+	operator.HealthThrashing:         `Raise memory.indexes or add nodes. "granary cluster top" lists the largest indexes.`,
+	operator.HealthMoving:            "Wait until rebalancing has finished.",
+	operator.HealthHandovers:         "Wait until the hand-off has finished.",
+	operator.HealthDeadLetters:       `List them with "granary cluster dead-letters", and retry or delete them.`,
+	operator.HealthDependencyAway:    "Restore the service; see docs/runbooks/service-unavailable.md.",
+	operator.HealthPaused:            `If this cluster has replaced the original, run "granary cluster resume".`,
+	operator.HealthVectorsLost:       vectorsFix,
+	string(qdrant.ShardsUnavailable): vectorsFix,
+	string(qdrant.ReplicasDead):      vectorsFix,
+	string(qdrant.CopiesMissing):     vectorsFix,
+	operator.HealthRewound:           "Review the lost writes; see docs/runbooks/database-rewound.md.",
 }
 
 // checkHealth reports the problems that "granary cluster health" lists.

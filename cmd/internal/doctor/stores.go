@@ -196,19 +196,12 @@ func Qdrant(cfg qdrant.Config) Check {
 
 // LostVectors reports the knowledge bases that a running node has found to have lost their vectors.
 func LostVectors(store *qdrant.Store) Check {
-	return Check{
-		"vectors",
-		"no recent search or erasure has found vectors to be lost",
-		func(_ context.Context, r *Report) {
-			if n := store.LostScopes(); n > 0 {
-				r.Errorf(
-					"Run granary cluster repair-vectors.",
-					"Qdrant has lost the vectors of at least %d knowledge bases",
-					n,
-				)
-			}
-		},
-	}
+	return Check{"vectors", "no loss of vectors is known", func(ctx context.Context, r *Report) {
+		_, _ = store.Inspect(ctx) // another check reports what that returns
+		if store.LostScopes() > 0 {
+			r.Errorf(vectorsFix, "Qdrant has lost a collection that knowledge bases have filled")
+		}
+	}}
 }
 
 // AuditLog checks that a node can record calls, without which it rejects them.

@@ -110,6 +110,25 @@ func TestOnlyItsOwnRepairEndsTheLossOfAKnowledgeBase_E6(t *testing.T) {
 	}
 }
 
+func TestALossIsReportedBeforeTheNextSearch_E6(t *testing.T) {
+	env := newLossEnv(t, "farm")
+	env.expectLost("farm", "cereals", false)
+
+	env.qdrant.Swap()
+	await(func() bool { return slices.Contains(healthReasons(t, env.Server), "VECTORS_LOST") })
+	repairVectors(t, env.Operator)
+	env.expectLost("farm", "storing wheat", false)
+
+	// This loss is repaired before anything has noticed it, and must not be reported afterwards.
+	env.qdrant.Swap()
+	env.check("farm", true)
+	for range 2 {
+		if reasons := healthReasons(t, env.Server); len(reasons) > 0 {
+			t.Errorf("after the repair: %q", reasons)
+		}
+	}
+}
+
 func TestAnotherClusterConfirmsNoErasure_E6_M4(t *testing.T) {
 	env := newLossEnv(t, "farm")
 	before := env.qdrant.Points()

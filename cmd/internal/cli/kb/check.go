@@ -19,7 +19,9 @@ func newCheckCmd(a *cmdutil.App) *cobra.Command {
 		Long: `Reports documents whose vectors are missing from Qdrant, and orphaned vectors. Vectors of previous
 versions are removed automatically within 15 minutes. --repair writes the missing vectors without
 embedding again, and removes the orphans. An operator can repair all knowledge bases at once with
-"granary cluster repair-vectors".`,
+"granary cluster repair-vectors".
+
+For a day after a reindex, the counts include the previous index, to which you can roll back.`,
 		Example: `  granary kb check handbook
   granary kb check handbook --repair
   granary kb check handbook --fail-if-missing || echo "vectors are missing"`,
@@ -81,7 +83,7 @@ func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse, na
 		o.Notef("%s documents are missing vectors, including %s", o.Number(n), strings.Join(r.GetMissing(), ", "))
 	}
 	if r.GetLost() {
-		o.Notef("Qdrant has lost a collection: searches fall back to keyword search, and erasures get no receipts")
+		o.Notef("Qdrant has lost a collection: erasures get no receipts, and searches of it fall back to keywords")
 	}
 	if needsRepair(r) {
 		o.Notef(
