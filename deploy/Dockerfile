@@ -17,9 +17,10 @@ FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/bin/ /usr/bin/
 COPY --from=build /out/lib/ /usr/lib/granary/
 COPY LICENSE NOTICE /usr/share/doc/granary/
-# A new volume at /etc/granary inherits this owner, which lets "granary init" write there.
+# A new volume inherits this owner, which lets "granary init" and the backups write there.
 COPY --from=build --chown=65532:65532 /out/config /etc/granary
 COPY --from=build --chown=65532:65532 /out/data /var/lib/granary
+COPY --from=build --chown=65532:65532 /out/data /var/backups/granary
 VOLUME /var/lib/granary
 ENV GRANARY_IN_IMAGE=1
 ENV GRANARY_MODELS_DIR=/var/lib/granary/models

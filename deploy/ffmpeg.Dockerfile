@@ -7,7 +7,7 @@ FROM debian:12-slim
 RUN apt-get update \
 	&& apt-get install --yes --no-install-recommends ca-certificates tzdata ffmpeg \
 	&& rm -rf /var/lib/apt/lists/* \
-	&& install --directory --owner 65532 --group 65532 /var/lib/granary /etc/granary
+	&& install --directory --owner 65532 --group 65532 /var/lib/granary /var/backups/granary /etc/granary
 COPY --from=granary /usr/bin/granary /usr/bin/granary-kms /usr/bin/
 COPY --from=granary /usr/share/doc/granary/ /usr/share/doc/granary/
 COPY --from=granary --chown=65532:65532 /etc/granary/ /etc/granary/

@@ -123,13 +123,16 @@ issue secrets/token --tenant "${tenant:-main}" --role admin
 
 set_setting GRANARY_USER "$user"
 set_setting GRANARY_IMAGE_SUFFIX "$suffix"
+set_setting SETTINGS_CHECKSUM "$(cksum <granary.yaml | tr ' ' -)" # Compose replaces the nodes when a variable changes
 [ ! -e secrets/qdrant-version ] || set_setting QDRANT_VERSION "$(cat secrets/qdrant-version)"
 [ ! -e secrets/uses-audit-key ] || set_setting GRANARY_AUDIT_KEY_FILE /etc/granary/keys/audit.key
 [ "$(id -u)" -ne 0 ] || chown -R "$user" secrets/nodes secrets/slack data backups
 
 if [ "$*" = --start ]; then
-	# Compose would replace all running nodes at once. One at a time, the other two keep serving.
-	for node in $(docker compose ps --services --status running | grep -x 'n[0-9]*'); do
+	# Compose would replace all running nodes at once. One at a time, the other two keep serving. A node that an earlier
+	# mistake has broken comes first.
+	nodes() { docker compose ps --services --status "$1" | grep -x 'n[0-9]*' || true; }
+	for node in $(nodes restarting) $(nodes running); do
 		docker compose up --detach --wait --no-deps "$node"
 	done
 	docker compose up --detach --wait

@@ -39,7 +39,8 @@ cp compose.yaml setup.sh upgrade.sh postgres.sh "$installation"
 cp compose.yaml "$installation/.compose.yaml.released"
 cp -R ../prometheus ../grafana "$installation/.."
 
+"$installation/setup.sh" --start
+
 if grep -s -E '^ *(export +)?GRANARY_IMAGE *=' "$installation/.env" >&2; then
 	echo "warning: the nodes keep that image until you change the line in $installation/.env" >&2
 fi
-exec "$installation/setup.sh" --start

@@ -31,6 +31,7 @@ func TestTheContainerGuide_H2_H5(t *testing.T) {
 	)
 	r.run("granary ready --wait")
 	r.findOfficeFiles()
+	r.expect("granary-2", r.block("install", "Take a container to production", 1))
 }
 
 func TestTheComposeGuide_H2_H5(t *testing.T) {
@@ -54,6 +55,12 @@ func TestTheComposeGuide_H2_H5(t *testing.T) {
 	if backups := r.run(inFolder + "ls backups/*.backup"); strings.Count(backups, "\n") != 1 {
 		t.Errorf("three nodes wrote the backups\n%s", backups)
 	}
+
+	// A mistyped setting stops one node.
+	r.expectFailure("n1", inFolder+"echo 'log_levl: debug' >>granary.yaml; ./setup.sh --start")
+	r.expect("vacation.md", inFolder+
+		"granary search handbook vacation --server http://127.0.0.1:8081 --token-file secrets/token")
+	r.run(inFolder + "sed -i /log_levl/d granary.yaml; ./setup.sh --start")
 	r.findOfficeFiles()
 }
 

@@ -168,13 +168,21 @@ func TestTheKubernetesGuide_H1_H3_H4_H5_O4(t *testing.T) {
 	o.expectDocuments(load.acknowledged())
 	load.stop()
 
+	// The ledger keeps a later erasure from being undone.
+	erased, backedUp := backedUp[0], backedUp[1:]
+	o.run("granary doc delete handbook " + erased)
+	o.run(o.block("kubernetes-backup", "Restore", 0))
+
 	// The database comes back empty beside running nodes, as after the loss of its disk.
-	emptyDatabase := o.block("kubernetes-backup", "Restore", 1)
+	emptyDatabase := o.block("kubernetes-backup", "Restore", 2)
 	o.run(emptyDatabase)
-	o.expect(backup, o.block("kubernetes-backup", "Restore", 0))
+	o.expect(backup, o.block("kubernetes-backup", "Restore", 1))
 	o.run(emptyDatabase)
-	o.change(strings.Replace(o.block("kubernetes-backup", "Restore", 2), "NAME", backup, 1))
-	o.expect("resumed", o.block("kubernetes-backup", "Restore", 3))
+	o.change(strings.Replace(o.block("kubernetes-backup", "Restore", 3), "NAME", backup, 1))
+	ledger := "/var/backups/granary/backups/latest.ledger"
+	o.run(strings.Replace(o.block("kubernetes-backup", "Restore", 4), "LEDGER", ledger, 1))
+	o.expect("resumed", o.block("kubernetes-backup", "Restore", 5))
+	o.await("! granary doc get handbook " + erased)
 
 	o.expectDocuments(backedUp)
 	o.findOfficeFiles()

@@ -46,13 +46,8 @@ func TestTheChartSurvivesTheLossOfAnyQdrantVolume_E6_H1(t *testing.T) {
 
 	for pod := range 3 {
 		load.planned(fmt.Sprint("empty the volume of pod ", pod), func() {
-			o.change(
-				strings.ReplaceAll(
-					o.block("../runbooks/vector-shards", "Replace a volume", 0),
-					"-1",
-					fmt.Sprint("-", pod),
-				),
-			)
+			replace := o.block("../runbooks/vector-shards", "Replace a volume", 0)
+			o.change(strings.ReplaceAll(replace, "-1", fmt.Sprint("-", pod)))
 			o.expectFailure("VECTOR_COPIES_MISSING", "granary cluster health")
 
 			o.run("granary cluster repair-vectors")
@@ -76,6 +71,6 @@ func TestTheChartSurvivesTheLossOfAnyQdrantVolume_E6_H1(t *testing.T) {
 	})
 
 	o.await("granary kb check handbook --fail-if-missing; granary cluster health")
-	o.expect("vacation.md", "granary search handbook 'time away from work' --mode semantic --top 1")
+	o.expect("vacation.md", "granary search handbook 'time away from work' --mode vector --top 1")
 	o.expectDocuments(load.acknowledged())
 }

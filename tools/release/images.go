@@ -195,6 +195,7 @@ func (r *release) baseFiles() ([]file, error) {
 		generatedFile("etc/ssl/certs/ca-certificates.crt", authorities()),
 		folder("tmp", 0o777|fs.ModeSticky, 0),
 		folder("var/lib/granary", 0o700, user),
+		folder("var/backups/granary", 0o700, user), // a new volume inherits this owner
 	), nil
 }
 

@@ -80,7 +80,7 @@ func TestTheDocumentedValuesScheduleBackups_H1(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, values, _ := strings.Cut(string(guide), "\n## Back up\n")
+	_, values, _ := strings.Cut(string(guide), "\n## Back up PostgreSQL\n")
 	_, values, _ = strings.Cut(values, "```yaml\n")
 	values, _, _ = strings.Cut(values, "```")
 	all := render(t, values)
