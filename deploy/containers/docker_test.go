@@ -31,7 +31,7 @@ func TestTheContainerGuide_H2_H5(t *testing.T) {
 	)
 	r.run("granary ready --wait")
 	r.findOfficeFiles()
-	r.expect("granary-2", r.block("install", "Take a container to production", 1))
+	r.expect("/var/backups/granary/", r.block("install", "Take a container to production", 1))
 }
 
 func TestTheComposeGuide_H2_H5(t *testing.T) {
