@@ -33,6 +33,7 @@ type objectStore struct {
 var known = map[string]func() any{
 	"v1/Namespace":                             func() any { return new(core.Namespace) },
 	"v1/ConfigMap":                             func() any { return new(core.ConfigMap) },
+	"v1/PersistentVolumeClaim":                 func() any { return new(core.PersistentVolumeClaim) },
 	"v1/Service":                               func() any { return new(core.Service) },
 	"v1/ServiceAccount":                        func() any { return new(core.ServiceAccount) },
 	"apps/v1/Deployment":                       func() any { return new(apps.Deployment) },
