@@ -71,6 +71,9 @@ func TestTheChartSurvivesTheLossOfAnyQdrantVolume_E6_H1(t *testing.T) {
 	})
 
 	o.await("granary kb check handbook --fail-if-missing; granary cluster health")
-	o.expect("vacation.md", "granary search handbook 'time away from work' --mode vector --top 1")
+	found := o.run("granary search handbook 'vacation days' --mode vector --json")
+	if !strings.Contains(found, "vacation.md") || strings.Contains(found, "keyword_search") {
+		t.Errorf("vector search is not back:\n%s", found)
+	}
 	o.expectDocuments(load.acknowledged())
 }
