@@ -49,6 +49,7 @@ func TestComposeScriptsKeepAnInstallation_H2_H5(t *testing.T) {
 		TENANT=acme old/compose/setup.sh
 		echo wiki_postgres >volumes
 		echo 'tier: unlimited' >>old/compose/granary.yaml
+		old/compose/setup.sh
 		cksum old/compose/secrets/nodes/* old/compose/.env old/compose/granary.yaml >before`)
 
 	// New secrets are refused only for the project that has a database.

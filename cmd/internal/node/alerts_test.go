@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/s3/s3test"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/qdranttest"
 )
 
 const (
@@ -104,8 +105,9 @@ var metricName = regexp.MustCompile(`\b(?:granary|go|process)_[a-z0-9_]+`)
 func scrapeAllMetrics(t *testing.T) nodetest.Scrape {
 	t.Helper()
 	bucket := bucketSettings(t, s3test.Start(t))
+	qdrant := qdranttest.New(t, "")
 	n := nodetest.StartCluster(t, pg.Database(t), 1, func(cfg *node.Config) {
-		cfg.Bucket = bucket
+		cfg.Bucket, cfg.Qdrant.URL = bucket, "http://"+qdrant.Addr()
 		cfg.Metrics.Tenants, cfg.Backup.Directory = []string{"dev"}, t.TempDir()
 		withClusterTLS(createDevCertificates(t, "n1"))(cfg)
 	}).Nodes[0]

@@ -73,8 +73,9 @@ func TestComposeFile_H2(t *testing.T) {
 		}
 		for _, v := range s.Volumes {
 			from, _, _ := strings.Cut(v, ":")
-			if !strings.HasPrefix(from, ".") || strings.HasPrefix(from, "./secrets") ||
-				strings.HasPrefix(from, "./data") {
+			isMadeBySetup := strings.HasPrefix(from, "./secrets") || strings.HasPrefix(from, "./data") ||
+				from == "./backups"
+			if !strings.HasPrefix(from, ".") || isMadeBySetup {
 				continue
 			}
 			if _, err := os.Stat(filepath.Join(dir, from)); err != nil {
