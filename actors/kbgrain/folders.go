@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -63,7 +64,16 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 	case old == nil && folder != kb.RootFolder:
 		d.warnAll(describeCoverage(g.kb, folder))
 	}
-	d.events, err = g.kb.Access.SetFolderRule(folder, rule)
+
+	request := kb.FolderRuleRequest{Folder: folder, Access: rule, KeepWhenMoved: r.KeepWhenMoved, Unshare: r.GetUnshare()}
+	if r.GetKeepWhenMoved() && !g.cfg.Allows(kb.FeatureFollowingRules) { // the console asks for it by default
+		request.KeepWhenMoved = nil
+		d.warn("The rule cannot stay with moved documents until the upgrade is finished. Set it again then.")
+	}
+	d.events, err = g.kb.Folders.SetRule(request)
+	if len(d.events) > 0 {
+		d.warnAll(describeSharing(g.kb.Access.Policy(), request))
+	}
 	return d, err
 }
 
@@ -99,8 +109,28 @@ func requestedFolderRule(
 		return warnIfClosed(stated.edit(edit).Apply(pathAccessEdit, old))
 	}
 
+	if r.GetChange() == nil { // only a setting of the rule changes
+		if old == nil {
+			return nil, nil, apierror.InvalidField("access", "is required, because the folder has no rule of its own")
+		}
+		return old, nil, nil
+	}
+
 	rule, err = stated.rule(pathAccess, r.GetAccess(), old)
 	return rule, nil, err
+}
+
+// describeSharing tells what a change means for the other paths that share a folder's rule.
+func describeSharing(p kb.Policy, r kb.FolderRuleRequest) []string {
+	others := p.SharedWith(p.Folder(r.Folder))
+	switch {
+	case len(others) == 0 || r.Unshare:
+		return nil
+	case r.Access == nil:
+		return []string{fmt.Sprintf("The rule stays on %s, where the folder's files have also been.", nameSome(others))}
+	}
+	return []string{fmt.Sprintf("The change also applies to %s, where the folder's files have also been. "+
+		"To change only one path, use --unshare.", nameSome(others))}
 }
 
 // describeCoverage warns if the first rule of a folder covers no document, as after a typo, or also covers those in

@@ -65,7 +65,8 @@ func (f FolderRules) Describe(folder string) *granaryv1.Folder {
 
 	for _, r := range wire.FolderRulesProto(f.policy, rules) {
 		if r.GetFolder() == folder {
-			out.Access = r.GetAccess()
+			out.Access, out.KeepWhenMoved = r.GetAccess(), r.GetKeepWhenMoved()
+			out.SharedWith = f.policy.SharedWith(f.policy.Folder(folder))
 		} else {
 			out.Inherited = append(out.Inherited, r)
 		}

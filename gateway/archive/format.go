@@ -74,11 +74,15 @@ type KnowledgeBase struct {
 	FolderRules []FolderRule `json:"folder_rules,omitempty"`
 }
 
-// FolderRule is the access rule of a folder. Access and TokenGroups are as in [Document].
+// FolderRule is the access rule of a folder. Access and TokenGroups are as in [Document], and the rest as in the API.
 type FolderRule struct {
 	Folder      string          `json:"folder"`
 	Access      json.RawMessage `json:"access"`
 	TokenGroups []string        `json:"token_groups,omitempty"`
+
+	KeepWhenMoved bool  `json:"keep_when_moved,omitempty"`
+	Share         int64 `json:"share,omitempty"`
+	Followed      int64 `json:"followed,omitempty"`
 }
 
 // Document is one line of a page: what is needed to add it again.

@@ -39,7 +39,12 @@ func (e *exporter) document(d *nodev1.ExportDocument) (archive.Document, error) 
 // folderRules converts the rules of folders for the archive.
 func (e *exporter) folderRules(rules []*v1.FolderRule) (out []archive.FolderRule, err error) {
 	for _, r := range rules {
-		rule := archive.FolderRule{Folder: r.GetFolder()}
+		rule := archive.FolderRule{
+			Folder:        r.GetFolder(),
+			KeepWhenMoved: r.GetKeepWhenMoved(),
+			Share:         r.GetShare(),
+			Followed:      r.GetFollowed(),
+		}
 		if rule.Access, err = message(e.holders.exportRule(r.GetAccess())); err != nil {
 			return nil, err
 		}
@@ -56,12 +61,16 @@ func (im *importer) readFolderRules(rules []archive.FolderRule) error {
 	switch {
 	case len(rules) > 0 && !im.Allows(kb.FeatureFolderRules): // a node of the previous release would ignore them
 		return kb.UpgradeUnfinished()
-	case len(rules) > kb.MaxFolderRules:
+	case len(rules) > 2*kb.MaxFolderRules: // as many may have followed files
 		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains too many folder rules.")
 	}
 
 	for _, r := range rules {
-		rule := &v1.FolderRule{Folder: r.Folder}
+		if (r.KeepWhenMoved || r.Share != 0) && !im.Allows(kb.FeatureFollowingRules) {
+			return kb.UpgradeUnfinished()
+		}
+
+		rule := &v1.FolderRule{Folder: r.Folder, KeepWhenMoved: r.KeepWhenMoved, Share: r.Share, Followed: r.Followed}
 		if err := decodeSetting(r.Access, &rule.Access, "an invalid folder rule"); err != nil {
 			return err
 		}

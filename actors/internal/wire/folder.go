@@ -11,7 +11,13 @@ import (
 func FolderRulesProto(p kb.Policy, rules []kb.FolderRule) (out []*granaryv1.FolderRule) {
 	for _, r := range rules {
 		access := AccessRuleProto(cmp.Or(p.Resolve(r.Access), r.Access))
-		out = append(out, &granaryv1.FolderRule{Folder: r.Folder, Access: access})
+		out = append(out, &granaryv1.FolderRule{
+			Folder:        r.Folder,
+			Access:        access,
+			KeepWhenMoved: r.KeepWhenMoved,
+			Share:         r.Share,
+			Followed:      r.Followed,
+		})
 	}
 	return out
 }
@@ -27,7 +33,13 @@ func FolderRulesOf(format int, field string, rules []*granaryv1.FolderRule) (out
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, kb.FolderRule{Folder: folder, Access: access})
+		out = append(out, kb.FolderRule{
+			Folder:        folder,
+			Access:        access,
+			KeepWhenMoved: r.GetKeepWhenMoved(),
+			Share:         r.GetShare(),
+			Followed:      r.GetFollowed(),
+		})
 	}
 	return out, nil
 }

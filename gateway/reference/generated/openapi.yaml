@@ -13596,6 +13596,14 @@ components:
             To add a file to the folder, append its percent-encoded name to this, and use the result as its
             origin. Empty for the folders of connectors.
           type: string
+        keepWhenMoved:
+          description: Whether the folder's own rule stays with the documents that are moved out of it.
+          type: boolean
+        sharedWith:
+          description: The other paths that share the folder's own rule, because it has followed their files.
+          type: array
+          items:
+            type: string
     FolderRule:
       description: The access rule of a folder.
       type: object
@@ -13606,6 +13614,17 @@ components:
         access:
           $ref: "#/components/schemas/AccessRule"
           description: The rule with its lists, also if it is a named one.
+        keepWhenMoved:
+          description: As in Folder.
+          type: boolean
+        share:
+          description: Equal for the folders that share one rule, and 0 for a rule that has never followed files.
+          type: string
+          format: int64
+        followed:
+          description: Numbers the paths that a shared rule has followed to, from 1. It is 0 where an admin set the rule.
+          type: string
+          format: int64
     ForecastMethod:
       description: |-
         The method used to forecast load.
@@ -20555,7 +20574,7 @@ components:
         rule:
           $ref: "#/components/schemas/AccessRule"
     SetFolderAccessRequest:
-      description: Exactly one of `access`, `accessEdit` and `remove` is set.
+      description: At most one of `access`, `accessEdit` and `remove` is set.
       type: object
       required:
         - knowledgeBase
@@ -20594,6 +20613,14 @@ components:
           description: |-
             The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
             hands keeps the holder that it has there.
+          type: boolean
+        keepWhenMoved:
+          description: |-
+            Whether a document that is moved out of the folder keeps the rule as its own. If this is unset, the
+            folder keeps its setting, which is false for a first rule. A connector's documents always keep it.
+          type: boolean
+        unshare:
+          description: Makes the rule independent of the paths in Folder.sharedWith, which stay as they are.
           type: boolean
     SetFolderAccessResponse:
       type: object

@@ -7,6 +7,8 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -74,6 +76,15 @@ func (s accessRules) SetFolderAccess(
 	ctx context.Context,
 	req *v1.SetFolderAccessRequest,
 ) (*v1.SetFolderAccessResponse, error) {
+	if req.GetChange() == nil {
+		if req.KeepWhenMoved == nil && !req.GetUnshare() {
+			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "change", "A rule, an edit or a removal is required.")
+		}
+		if !s.Allows(kb.FeatureFollowingRules) { // a node of the previous release would remove the rule
+			return nil, kb.UpgradeUnfinished()
+		}
+	}
+
 	folder, err := service.Forward(
 		ctx,
 		s.Backend,

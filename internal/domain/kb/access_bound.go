@@ -11,7 +11,7 @@ type BoundRules struct {
 	Own       RulePart `json:"own,omitzero"` // from the source or set by hand; zero if there is none
 	Connector RulePart `json:"connector"`
 
-	folders []FolderRule // only in a rule that is derived, and never stored; see [KB.place]
+	folders []FolderRule // only in a rule that is derived, and never stored; see [Folders.place]
 }
 
 // RulePart is an [AccessRule] that is not bound itself.

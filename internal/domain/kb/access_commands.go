@@ -192,7 +192,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	}
 	a, err := k.addContent(r)
 	if err == nil {
-		err = k.Access.checkPlacements(a.Events)
+		err = k.Folders.checkPlacements(a.Events)
 	}
 	if err != nil {
 		return Addition{}, err

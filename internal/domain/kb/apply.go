@@ -177,7 +177,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		k.Access.assign(d, e.Access)
 		d.setOwnRule(k.Access.differsFromArchive(d))
 		d.Updated, d.UpdatedSeq = at, seq
-		k.place(nil, d)
+		k.Folders.place(nil, d)
 		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.New++ })
 		return nil
 	}
@@ -256,7 +256,7 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 		k.Access.dropVerification(d)
 		d.redact()
 	}
-	k.place(old, d)
+	k.Folders.place(old, d)
 	k.Generations.trackOrphans(old, d, at)
 	return nil
 }
@@ -270,7 +270,7 @@ func (k *KB) edit(seq int64, at time.Time, id string, edit func(old, d *Document
 	d := old.clone()
 	edit(old, d)
 	d.touch(seq, at)
-	k.place(old, d)
+	k.Folders.place(old, d)
 	return nil
 }
 

@@ -90,6 +90,7 @@ const (
 
 	FeaturePartialAnswers
 	FeatureVectorRecords
+	FeatureFollowingRules
 
 	FeatureLiveRestore
 
@@ -205,6 +206,8 @@ var features = [featureCount]struct {
 	FeaturePartialAnswers: {FormatNinth, "listing the questions that were answered in part"},
 
 	FeatureVectorRecords: {FormatNinth, "recording which collections of Qdrant a knowledge base has filled"},
+
+	FeatureFollowingRules: {FormatNinth, "`--keep-when-moved`, and sharing a rule between the paths of a moved folder"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -89,10 +89,10 @@ func (ac *Access) Rebindings() int64 {
 }
 
 // place is [KB.put] for an event about a document, which may have moved it or changed its rule. old may be nil.
-func (k *KB) place(old, d *Document) {
-	ac := &k.Access
+func (f *Folders) place(old, d *Document) {
+	ac := f.access
 	if !ac.hasFolderRules() {
-		k.put(old, d)
+		f.writer.put(old, d)
 		return
 	}
 
@@ -101,18 +101,18 @@ func (k *KB) place(old, d *Document) {
 	case d.State == StateDeleting:
 		ac.holdFolderRules(old, d)
 	case hasMoved:
-		ac.rebind(d, ac.Policy().Covering(k.Documents.FolderOf(d)))
+		ac.rebind(d, ac.Policy().Covering(f.docs.FolderOf(d)))
 	case d.access != old.access:
 		ac.rebind(d, d.FolderRules())
 	}
-	k.put(old, d)
+	f.writer.put(old, d)
 
 	if hasMoved && old != nil && !slices.Equal(old.FolderRules(), d.FolderRules()) {
 		ac.state.rebindings++
 	}
 	if hasMoved {
-		for _, member := range k.Documents.membersOf(d.ID) {
-			k.replaceBinding(member, ac.Policy().Covering(k.Documents.FolderOf(member)))
+		for _, member := range f.docs.membersOf(d.ID) {
+			f.replaceBinding(member, ac.Policy().Covering(f.docs.FolderOf(member)))
 		}
 	}
 }
@@ -126,12 +126,12 @@ func (ac *Access) rebind(d *Document, folders []FolderRule) {
 }
 
 // replaceBinding is [Access.rebind] for a stored document.
-func (k *KB) replaceBinding(old *Document, folders []FolderRule) {
+func (f *Folders) replaceBinding(old *Document, folders []FolderRule) {
 	if !slices.Equal(old.FolderRules(), folders) {
 		d := old.clone()
-		k.Access.rebind(d, folders)
-		k.Access.state.rebindings++
-		k.put(old, d)
+		f.access.rebind(d, folders)
+		f.access.state.rebindings++
+		f.writer.put(old, d)
 	}
 }
 
@@ -150,25 +150,24 @@ func (r *AccessRule) alwaysImplies(o *AccessRule) bool {
 	return r.ID == o.ID || !r.isReference() && !o.isReference() && o.Within == nil && r.implies(o)
 }
 
-func (k *KB) applyFolderRule(seq int64, e *FolderRuleSet) {
-	a := k.Access.ensureState()
+func (f *Folders) applyRule(seq int64, e *FolderRuleSet) {
+	a := f.access.ensureState()
 	a.policy = a.policy.withFolderRule(e)
 	a.policy.Revision = seq
 	a.rebindings++
-	k.bindAll(e.Folder)
-	k.bindAllSources()
+	f.bindAll(append(a.policy.SharedWith(FolderRule(*e)), e.Folder)...)
 }
 
-// bindAll updates the bound rules of the documents that a folder covers. It runs on the mailbox, so it decodes few of
-// them: packed documents get their rule by group.
-func (k *KB) bindAll(changed string) {
-	a, table := k.Access.state, &k.Documents.table
+// bindAll updates the bound rules of the documents that some folders cover. It runs on the mailbox, so it decodes few
+// of them: packed documents get their rule by group.
+func (f *Folders) bindAll(changed ...string) {
+	a, table := f.access.state, &f.docs.table
 	a.bindings, a.siblings = nil, nil
 
 	view := table.share()
-	b := binder{access: &k.Access}
+	b := binder{access: f.access}
 	b.coverageOf = byFolder(view, func(folder string) *coverage {
-		if !FolderCovers(changed, folder) {
+		if !slices.ContainsFunc(changed, func(path string) bool { return FolderCovers(path, folder) }) {
 			return nil
 		}
 		return &coverage{rules: a.policy.Covering(folder)}
@@ -179,11 +178,11 @@ func (k *KB) bindAll(changed string) {
 		table.pages[i] = b.bindPage(p)
 	}
 	for _, d := range b.guarded {
-		k.replaceBinding(d, b.coverageOf(d).rules)
+		f.replaceBinding(d, b.coverageOf(d).rules)
 	}
 }
 
-// binder is one pass of [KB.bindAll].
+// binder is one pass of [Folders.bindAll].
 type binder struct {
 	access     *Access
 	coverageOf func(*Document) *coverage // nil: the document is not affected

@@ -28,7 +28,8 @@ func (ds *Documents) placedBy(e Event) (old, placed *Document) {
 
 // checkPlacements refuses events that put a document where the rule of the folder could not protect it, or would hide
 // it from the caller.
-func (ac *Access) checkPlacements(events []Event) error {
+func (f *Folders) checkPlacements(events []Event) error {
+	ac := f.access
 	if !ac.hasFolderRules() {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (ac *Access) checkPlacements(events []Event) error {
 		switch rules := ac.Policy().Covering(ac.docs.FolderOf(placed)); {
 		case ac.hidesFolders(rules):
 			return AllDocumentsError("the access rule of the folder does not let you see the document")
-		case len(rules) > 0 && ac.isFromTenantFile(placed):
+		case len(rules) > 0 && f.isFromTenantFile(placed):
 			return apierror.InvalidField(
 				"file",
 				"cannot be added to a restricted folder or knowledge base, because all "+

@@ -8,7 +8,8 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 )
 
-// Limits of the folder rules of one knowledge base.
+// Limits of the folder rules of one knowledge base. Those that have followed files have the same limits again, so that
+// an editor's syncs cannot use up those of admins.
 const (
 	MaxFolderRules     = 1000
 	maxFolderRuleBytes = 1 << 20 // of all paths and principals, which an export sends in one message
@@ -18,9 +19,17 @@ const (
 type FolderRule struct {
 	Folder string      `json:"folder"`
 	Access *AccessRule `json:"access,omitempty"`
+
+	// KeepWhenMoved gives the rule to each document that leaves the folder. It needs [FormatNinth], like the rest.
+	KeepWhenMoved bool `json:"keep_when_moved,omitempty"`
+	// Share is equal for the paths that have one rule between them, and 0 if the rule has never followed files.
+	Share int64 `json:"share,omitempty"`
+	// Followed numbers the paths that a shared rule has followed to, from 1. It is 0 where an admin set the rule.
+	Followed int64 `json:"followed,omitempty"`
 }
 
-// FolderRuleSet gives a folder another rule, or none. It is the only event, however many documents the folder has.
+// FolderRuleSet gives a folder another rule, or none. The paths with the same [FolderRule.Share] get it too. It is the
+// only event, however many documents they have.
 type FolderRuleSet FolderRule
 
 // Type implements Event.
@@ -30,11 +39,28 @@ func (*FolderRuleSet) Type() string { return "folder.access_changed" }
 func (p Policy) FolderRules() []FolderRule { return p.folders }
 
 // FolderRule returns a folder's own rule, or nil.
-func (p Policy) FolderRule(folder string) *AccessRule {
+func (p Policy) FolderRule(folder string) *AccessRule { return p.Folder(folder).Access }
+
+// Folder returns a folder's own rule with its settings. Only the path is set if it has none.
+func (p Policy) Folder(folder string) FolderRule {
 	if at, found := p.findFolder(folder); found {
-		return p.folders[at].Access
+		return p.folders[at]
 	}
-	return nil
+	return FolderRule{Folder: folder}
+}
+
+// SharedWith returns the other paths that share a rule, in order.
+func (p Policy) SharedWith(rule FolderRule) (paths []string) {
+	if rule.Share == 0 {
+		return nil
+	}
+
+	for _, r := range p.folders {
+		if r.Share == rule.Share && r.Folder != rule.Folder {
+			paths = append(paths, r.Folder)
+		}
+	}
+	return paths
 }
 
 func (p Policy) findFolder(folder string) (at int, found bool) {
@@ -84,6 +110,12 @@ func (p Policy) withFolderRule(e *FolderRuleSet) Policy {
 	if e.Access != nil {
 		p.folders = slices.Insert(p.folders, at, FolderRule(*e))
 	}
+
+	for i, r := range p.folders {
+		if e.Share != 0 && r.Share == e.Share {
+			p.folders[i].Access, p.folders[i].KeepWhenMoved = e.Access, e.KeepWhenMoved
+		}
+	}
 	return p.withFolders(p.folders)
 }
 
@@ -102,22 +134,49 @@ func (p Policy) withFolders(rules []FolderRule) Policy {
 // nameKey is equal for names that differ only in letter case.
 func nameKey(name string) string { return strings.ToLower(strings.ToUpper(name)) }
 
-// SetFolderRule decides to give a folder a rule. nil removes its rule. It returns no events if nothing changes.
-func (ac *Access) SetFolderRule(folder string, rule *AccessRule) ([]Event, error) {
-	if err := ac.owner.Exists(); err != nil {
+// FolderRuleRequest is the input of [Folders.SetRule].
+type FolderRuleRequest struct {
+	Folder        string
+	Access        *AccessRule // nil removes the rule from this path
+	KeepWhenMoved *bool       // nil keeps the setting
+	Unshare       bool        // the other paths that share the rule stay as they are
+}
+
+// SetRule decides to give a folder a rule. It returns no events if nothing changes.
+func (f *Folders) SetRule(r FolderRuleRequest) ([]Event, error) {
+	if err := f.access.owner.Exists(); err != nil {
 		return nil, err
 	}
-	rule, err := ac.ResolveSharedRule(rule)
-	if err != nil || rule.id() == ac.Policy().FolderRule(folder).id() {
+	rule, err := f.access.ResolveSharedRule(r.Access)
+	if err != nil {
 		return nil, err
 	}
 
-	e := &FolderRuleSet{Folder: folder, Access: rule}
-	if err := ac.Policy().withFolderRule(e).checkFolderLimits(); err != nil {
+	policy := f.access.Policy()
+	old := policy.Folder(r.Folder)
+	now := old
+	if rule.id() != old.Access.id() {
+		now.Access = rule
+	}
+	if r.KeepWhenMoved != nil {
+		now.KeepWhenMoved = *r.KeepWhenMoved
+	}
+	if r.Unshare {
+		now.Share, now.Followed = 0, 0
+	}
+	if rule == nil {
+		now = FolderRule{Folder: r.Folder}
+	}
+	if now == old {
+		return nil, nil
+	}
+
+	e := new(FolderRuleSet(now))
+	if err := policy.withFolderRule(e).checkFolderLimits(); err != nil {
 		return nil, err
 	}
 	if rule != nil {
-		if err := ac.checkNoTenantFiles(folder); err != nil {
+		if err := f.checkNoTenantFiles(r.Folder); err != nil {
 			return nil, err
 		}
 	}
@@ -146,11 +205,16 @@ func ImportFolderRules(rules []FolderRule) (events []Event, err error) {
 }
 
 func (p Policy) checkFolderLimits() error {
-	bytes := 0
+	var set, followed struct{ rules, bytes int }
 	for _, r := range p.folders {
-		bytes += len(r.Folder) + r.Access.Size()
+		total := &set
+		if r.Followed > 0 {
+			total = &followed
+		}
+		total.rules++
+		total.bytes += len(r.Folder) + r.Access.Size()
 	}
-	if len(p.folders) <= MaxFolderRules && bytes <= maxFolderRuleBytes {
+	if max(set.rules, followed.rules) <= MaxFolderRules && max(set.bytes, followed.bytes) <= maxFolderRuleBytes {
 		return nil
 	}
 
@@ -164,9 +228,9 @@ func (p Policy) checkFolderLimits() error {
 }
 
 // checkNoTenantFiles refuses to restrict a folder with a document whose bytes the whole tenant can download.
-func (ac *Access) checkNoTenantFiles(folder string) error {
-	for d := range ac.docs.Where(ac.isFromTenantFile) {
-		if d.State != StateDeleting && FolderCovers(folder, ac.docs.FolderOf(d)) {
+func (f *Folders) checkNoTenantFiles(folder string) error {
+	for d := range f.docs.Where(f.isFromTenantFile) {
+		if d.State != StateDeleting && FolderCovers(folder, f.docs.FolderOf(d)) {
 			return apierror.InvalidField("folder", "has the document "+d.ID+", which was created from a file that all "+
 				"viewers of the tenant can download; delete the file, and upload its content as a document instead")
 		}
@@ -174,8 +238,8 @@ func (ac *Access) checkNoTenantFiles(folder string) error {
 	return nil
 }
 
-func (ac *Access) isFromTenantFile(d *Document) bool {
-	archive := ac.docs.get(d.Archive())
+func (f *Folders) isFromTenantFile(d *Document) bool {
+	archive := f.docs.get(d.Archive())
 	return d.Source.File != "" || archive != nil && archive.Source.File != ""
 }
 

@@ -11,7 +11,7 @@ import (
 
 func (f ruleFixture) restrictFolder(folder string, rule *AccessRule) {
 	f.Helper()
-	f.apply(f.Access.SetFolderRule(folder, rule))
+	f.apply(f.Folders.SetRule(FolderRuleRequest{Folder: folder, Access: rule}))
 }
 
 func uploadRequest(id, folder string, rule *AccessRule) AddRequest {
@@ -235,7 +235,7 @@ func TestWhatAFolderRuleCannotProtectIsRefused_M10_M7_H3(t *testing.T) {
 	}
 
 	f.apply(f.Access.SetRule(mustRule(t, "staff", nil, []string{"user:ada"})))
-	events, err := f.Access.SetFolderRule("hr", &AccessRule{ID: "staff"})
+	events, err := f.Folders.SetRule(FolderRuleRequest{Folder: "hr", Access: &AccessRule{ID: "staff"}})
 	wantRefusal(apierror.ReasonUpgradeUnfinished, Fit(FormatSeventh, events))
 	f.apply(events, err)
 	_, err = f.Access.DeleteRule("staff")
@@ -252,7 +252,7 @@ func TestWhatAFolderRuleCannotProtectIsRefused_M10_M7_H3(t *testing.T) {
 	shared.Origin = ""
 	a, err := f.Add(shared)
 	f.apply(a.Events, err)
-	_, err = f.Access.SetFolderRule(RootFolder, f.only("user:ada"))
+	_, err = f.Folders.SetRule(FolderRuleRequest{Folder: RootFolder, Access: f.only("user:ada")})
 	wantRefusal(apierror.ReasonRequestInvalid, err)
 }
 

@@ -28,6 +28,7 @@ type KB struct {
 	Generations Generations
 	Connectors  Connectors
 	Access      Access
+	Folders     Folders
 	Versions    Versions
 	Evaluation  Evaluation
 	Tables      Tables
@@ -206,7 +207,8 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 	case *AccessRuleDeleted:
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FolderRuleSet:
-		k.applyFolderRule(seq, e)
+		k.Folders.applyRule(seq, e)
+		k.bindAllSources()
 	case *FeedbackGiven, *FeedbackErased, *FeedbackReviewed, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
 	case *TableRead:
@@ -284,6 +286,7 @@ func (k *KB) ResetTo(revision int64) {
 		Generations: Generations{owner: owner, docs: docs},
 		Connectors:  Connectors{owner: owner, docs: docs},
 		Access:      Access{owner: owner, docs: docs, connectors: &k.Connectors},
+		Folders:     Folders{docs: docs, access: &k.Access, writer: k},
 		Versions:    Versions{owner: owner},
 		Evaluation:  Evaluation{owner: owner, access: &k.Access},
 	}

@@ -173,7 +173,7 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 		k.redactDeleted()
 	}
 	if err == nil && k.Access.hasFolderRules() {
-		k.bindAll(RootFolder)
+		k.Folders.bindAll(RootFolder)
 	}
 	if err == nil {
 		k.restoreVerified()

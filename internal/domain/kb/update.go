@@ -51,7 +51,7 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 	if !is.same(d.description()) {
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
 	}
-	if err := k.Access.checkPlacements(events); err != nil {
+	if err := k.Folders.checkPlacements(events); err != nil {
 		return nil, err
 	}
 	return events, nil

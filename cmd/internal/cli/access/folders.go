@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -75,7 +76,7 @@ func printFolders(out *output.Printer, all *granaryv1.ListFoldersResponse) {
 func readersText(f *granaryv1.Folder) string {
 	var rules []string
 	if f.GetAccess() != nil {
-		rules = append(rules, ruleText(f.GetAccess()))
+		rules = append(rules, ownRuleText(f))
 	}
 	for _, r := range f.GetInherited() {
 		rules = append(rules, fmt.Sprintf("%s (from %s)", ruleText(r.GetAccess()), r.GetFolder()))
@@ -88,6 +89,20 @@ func readersText(f *granaryv1.Folder) string {
 		return "restricted"
 	}
 	return "all viewers"
+}
+
+// ownRuleText describes a folder's own rule with its settings.
+func ownRuleText(f *granaryv1.Folder) string {
+	text := ruleText(f.GetAccess())
+	if f.GetKeepWhenMoved() {
+		text += " (kept when moved)"
+	}
+	if others := f.GetSharedWith(); len(others) == 1 {
+		text += " (shared with " + others[0] + ")"
+	} else if len(others) > 1 {
+		text += fmt.Sprintf(" (shared with %d paths)", len(others))
+	}
+	return text
 }
 
 func ruleText(r *granaryv1.AccessRule) string {
@@ -110,7 +125,7 @@ reader must pass it as well as each document's own rule.
 
 FOLDER is a path that "granary folder list" shows, or its end if only one folder ends so. Write ./hr
 for a directory on this machine, and / for the whole knowledge base.`,
-		Example: `  granary folder set-access handbook ./hr --allow group:hr
+		Example: `  granary folder set-access handbook ./hr --allow group:hr --keep-when-moved
   granary folder set-access handbook connector://drive/Board --rule board
   granary folder set-access handbook / --add-deny group:contractors
   granary folder set-access handbook hr --none`,
@@ -119,6 +134,9 @@ for a directory on this machine, and / for the whole knowledge base.`,
 	var flags cmdutil.RuleFlags
 	flags.Add(cmd.Flags())
 	none := cmd.Flags().Bool("none", false, "remove the folder's rule")
+	keep := cmd.Flags().Bool("keep-when-moved", false,
+		"documents that are moved out of the folder keep its rule; =false turns that off")
+	unshare := cmd.Flags().Bool("unshare", false, "stop sharing the rule with the folder's other paths")
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
 
@@ -135,10 +153,15 @@ for a directory on this machine, and / for the whole knowledge base.`,
 		req := &granaryv1.SetFolderAccessRequest{
 			KnowledgeBase: resource.KBName(args[0]),
 			RequestId:     cmdutil.RequestID(),
+			Unshare:       *unshare,
+		}
+		if cmd.Flags().Changed("keep-when-moved") {
+			req.KeepWhenMoved = keep
 		}
 		switch {
 		case edit != nil:
 			req.Change = &granaryv1.SetFolderAccessRequest_AccessEdit{AccessEdit: edit}
+		case rule == nil && !*none && (req.KeepWhenMoved != nil || *unshare): // the rule stays
 		case *none == (rule != nil):
 			return cmdutil.Usagef("specify either a rule (--allow, --require, --deny or --rule) or --none, " +
 				"or an edit such as --add-deny")
@@ -152,6 +175,11 @@ for a directory on this machine, and / for the whole knowledge base.`,
 		}
 
 		res, err := cmdutil.Call(ctx, s, s.Rules.SetFolderAccess, req)
+		// A server of an earlier release ignores the field. A connector's documents need none.
+		isConnector := strings.HasPrefix(req.GetFolder(), kb.ItemScheme)
+		if err == nil && *keep && !*none && !isConnector && !res.GetFolder().GetKeepWhenMoved() {
+			s.Warn("The server has not applied --keep-when-moved. It needs a finished upgrade to this release.")
+		}
 		return out.Show(res, err, func() {
 			out.Pairs(
 				nil,

@@ -847,7 +847,11 @@ type Folder struct {
 	Inherited []*FolderRule `protobuf:"bytes,8,rep,name=inherited,proto3" json:"inherited,omitempty"`
 	// To add a file to the folder, append its percent-encoded name to this, and use the result as its
 	// origin. Empty for the folders of connectors.
-	OriginPrefix  string `protobuf:"bytes,9,opt,name=origin_prefix,json=originPrefix,proto3" json:"origin_prefix,omitempty"`
+	OriginPrefix string `protobuf:"bytes,9,opt,name=origin_prefix,json=originPrefix,proto3" json:"origin_prefix,omitempty"`
+	// Whether the folder's own rule stays with the documents that are moved out of it.
+	KeepWhenMoved bool `protobuf:"varint,10,opt,name=keep_when_moved,json=keepWhenMoved,proto3" json:"keep_when_moved,omitempty"`
+	// The other paths that share the folder's own rule, because it has followed their files.
+	SharedWith    []string `protobuf:"bytes,11,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -945,13 +949,33 @@ func (x *Folder) GetOriginPrefix() string {
 	return ""
 }
 
+func (x *Folder) GetKeepWhenMoved() bool {
+	if x != nil {
+		return x.KeepWhenMoved
+	}
+	return false
+}
+
+func (x *Folder) GetSharedWith() []string {
+	if x != nil {
+		return x.SharedWith
+	}
+	return nil
+}
+
 // The access rule of a folder.
 type FolderRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The path of the folder.
 	Folder string `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
 	// The rule with its lists, also if it is a named one.
-	Access        *AccessRule `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
+	Access *AccessRule `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
+	// As in Folder.
+	KeepWhenMoved bool `protobuf:"varint,3,opt,name=keep_when_moved,json=keepWhenMoved,proto3" json:"keep_when_moved,omitempty"`
+	// Equal for the folders that share one rule, and 0 for a rule that has never followed files.
+	Share int64 `protobuf:"varint,4,opt,name=share,proto3" json:"share,omitempty"`
+	// Numbers the paths that a shared rule has followed to, from 1. It is 0 where an admin set the rule.
+	Followed      int64 `protobuf:"varint,5,opt,name=followed,proto3" json:"followed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -998,6 +1022,27 @@ func (x *FolderRule) GetAccess() *AccessRule {
 		return x.Access
 	}
 	return nil
+}
+
+func (x *FolderRule) GetKeepWhenMoved() bool {
+	if x != nil {
+		return x.KeepWhenMoved
+	}
+	return false
+}
+
+func (x *FolderRule) GetShare() int64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *FolderRule) GetFollowed() int64 {
+	if x != nil {
+		return x.Followed
+	}
+	return 0
 }
 
 type ListFoldersRequest struct {
@@ -1159,6 +1204,9 @@ type SetFolderAccessRequest struct {
 	// The path of the folder, which may still be empty, or "/" for the whole knowledge base. The rule
 	// of connector://{id} is the connector's own.
 	Folder string `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	// Required, unless keep_when_moved or unshare is set. A new or edited rule also applies to the paths in
+	// Folder.shared_with. A removal does not.
+	//
 	// Types that are valid to be assigned to Change:
 	//
 	//	*SetFolderAccessRequest_Access
@@ -1169,7 +1217,12 @@ type SetFolderAccessRequest struct {
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
 	// hands keeps the holder that it has there.
-	Copied        bool `protobuf:"varint,30,opt,name=copied,proto3" json:"copied,omitempty"`
+	Copied bool `protobuf:"varint,30,opt,name=copied,proto3" json:"copied,omitempty"`
+	// Whether a document that is moved out of the folder keeps the rule as its own. If this is unset, the
+	// folder keeps its setting, which is false for a first rule. A connector's documents always keep it.
+	KeepWhenMoved *bool `protobuf:"varint,31,opt,name=keep_when_moved,json=keepWhenMoved,proto3,oneof" json:"keep_when_moved,omitempty"`
+	// Makes the rule independent of the paths in Folder.shared_with, which stay as they are.
+	Unshare       bool `protobuf:"varint,32,opt,name=unshare,proto3" json:"unshare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1262,6 +1315,20 @@ func (x *SetFolderAccessRequest) GetRequestId() string {
 func (x *SetFolderAccessRequest) GetCopied() bool {
 	if x != nil {
 		return x.Copied
+	}
+	return false
+}
+
+func (x *SetFolderAccessRequest) GetKeepWhenMoved() bool {
+	if x != nil && x.KeepWhenMoved != nil {
+		return *x.KeepWhenMoved
+	}
+	return false
+}
+
+func (x *SetFolderAccessRequest) GetUnshare() bool {
+	if x != nil {
+		return x.Unshare
 	}
 	return false
 }
@@ -1405,7 +1472,7 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"principals\x18\x06 \x03(\tR\n" +
 	"principals\x12\x16\n" +
 	"\x06folder\x18\a \x01(\tR\x06folder\x129\n" +
-	"\ffolder_rules\x18\b \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\xe0\x02\n" +
+	"\ffolder_rules\x18\b \x03(\v2\x16.granary.v1.FolderRuleR\vfolderRules\"\xa9\x03\n" +
 	"\x06Folder\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\tR\x06parent\x12%\n" +
@@ -1417,11 +1484,18 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"restricted\x12.\n" +
 	"\x06access\x18\a \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x124\n" +
 	"\tinherited\x18\b \x03(\v2\x16.granary.v1.FolderRuleR\tinherited\x12#\n" +
-	"\rorigin_prefix\x18\t \x01(\tR\foriginPrefix\"T\n" +
+	"\rorigin_prefix\x18\t \x01(\tR\foriginPrefix\x12&\n" +
+	"\x0fkeep_when_moved\x18\n" +
+	" \x01(\bR\rkeepWhenMoved\x12\x1f\n" +
+	"\vshared_with\x18\v \x03(\tR\n" +
+	"sharedWith\"\xae\x01\n" +
 	"\n" +
 	"FolderRule\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12.\n" +
-	"\x06access\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\"\xab\x02\n" +
+	"\x06access\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12&\n" +
+	"\x0fkeep_when_moved\x18\x03 \x01(\bR\rkeepWhenMoved\x12\x14\n" +
+	"\x05share\x18\x04 \x01(\x03R\x05share\x12\x1a\n" +
+	"\bfollowed\x18\x05 \x01(\x03R\bfollowed\"\xab\x02\n" +
 	"\x12ListFoldersRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
 	"\x06folder\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x06folder\x12\x1c\n" +
@@ -1435,7 +1509,7 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x13ListFoldersResponse\x12,\n" +
 	"\afolders\x18\x01 \x03(\v2\x12.granary.v1.FolderR\afolders\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +
-	"\x06folder\x18\x03 \x01(\v2\x12.granary.v1.FolderR\x06folder\"\x87\x03\n" +
+	"\x06folder\x18\x03 \x01(\v2\x12.granary.v1.FolderR\x06folder\"\xdb\x03\n" +
 	"\x16SetFolderAccessRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\"\n" +
 	"\x06folder\x18\x02 \x01(\tB\n" +
@@ -1446,8 +1520,11 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x06remove\x18\x05 \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x06remove\x12'\n" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12\x16\n" +
-	"\x06copied\x18\x1e \x01(\bR\x06copiedB\x0f\n" +
-	"\x06change\x12\x05\xbaH\x02\b\x01\"E\n" +
+	"\x06copied\x18\x1e \x01(\bR\x06copied\x12+\n" +
+	"\x0fkeep_when_moved\x18\x1f \x01(\bH\x01R\rkeepWhenMoved\x88\x01\x01\x12\x18\n" +
+	"\aunshare\x18  \x01(\bR\aunshareB\b\n" +
+	"\x06changeB\x12\n" +
+	"\x10_keep_when_moved\"E\n" +
 	"\x17SetFolderAccessResponse\x12*\n" +
 	"\x06folder\x18\x01 \x01(\v2\x12.granary.v1.FolderR\x06folder2\xc9\x05\n" +
 	"\x11AccessRuleService\x12a\n" +

@@ -166,6 +166,10 @@ class Folder(Message):
     # To add a file to the folder, append its percent-encoded name to this, and use the result as its
     # origin. Empty for the folders of connectors.
     origin_prefix: str = ""
+    # Whether the folder's own rule stays with the documents that are moved out of it.
+    keep_when_moved: bool = False
+    # The other paths that share the folder's own rule, because it has followed their files.
+    shared_with: list[str] = []
 
 
 class FolderRule(Message):
@@ -175,6 +179,12 @@ class FolderRule(Message):
     folder: str = ""
     # The rule with its lists, also if it is a named one.
     access: AccessRule | None = None
+    # As in Folder.
+    keep_when_moved: bool = False
+    # Equal for the folders that share one rule, and 0 for a rule that has never followed files.
+    share: int = 0
+    # Numbers the paths that a shared rule has followed to, from 1. It is 0 where an admin set the rule.
+    followed: int = 0
 
 
 class ListFoldersRequest(Message):
@@ -223,6 +233,11 @@ class SetFolderAccessRequest(Message):
     # The rule was read from this knowledge base, as for a renamed folder. An address in it that has changed
     # hands keeps the holder that it has there.
     copied: bool = False
+    # Whether a document that is moved out of the folder keeps the rule as its own. If this is unset, the
+    # folder keeps its setting, which is false for a first rule. A connector's documents always keep it.
+    keep_when_moved: bool | None = None
+    # Makes the rule independent of the paths in Folder.shared_with, which stay as they are.
+    unshare: bool = False
 
 
 class SetFolderAccessResponse(Message):
