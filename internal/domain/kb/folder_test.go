@@ -321,6 +321,6 @@ func BenchmarkBindManyFolders(b *testing.B) {
 	}
 
 	for b.Loop() {
-		f.bindAll(RootFolder)
+		f.Folders.bindAll(RootFolder)
 	}
 }
