@@ -146,6 +146,11 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-accesseffect:
+          files: ["**/actors/accesseffect/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/retrieval, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-kbimages:
           files: ["**/actors/kbimages/*.go", "!$test"]
           list-mode: lax
@@ -179,7 +184,7 @@ linters:
         actors-kbgrain:
           files: ["**/actors/kbgrain/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/offload, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/redaction, granary.dev/granary/actors/replication, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/kbimages, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
+          allow: [granary.dev/granary/actors/accesseffect, granary.dev/granary/actors/drafts, granary.dev/granary/actors/offload, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/redaction, granary.dev/granary/actors/replication, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/kbimages, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-restore:
           files: ["**/actors/restore/*.go", "!$test"]

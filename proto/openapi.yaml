@@ -5418,6 +5418,40 @@ paths:
                 $ref: "#/components/schemas/SetFolderAccessResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.AccessRuleService/PreviewAccessChange:
+    post:
+      tags:
+        - AccessRuleService
+      operationId: previewAccessChange
+      summary: Returns the effect and the warnings that a change of a rule would have, and changes nothing
+      description: |-
+        Returns the effect and the warnings that a change of a rule would have, and changes nothing. It
+        needs the role that the change needs, and fails as the change would. Errors:
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PreviewAccessChangeRequest"
+            example:
+              knowledgeBase: handbook
+              documentId: pager
+              accessEdit:
+                addAllow:
+                  - user:u19
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PreviewAccessChangeResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.AccessRuleService/ExplainAccess:
     post:
       tags:
@@ -8343,6 +8377,80 @@ components:
           type: array
           items:
             type: string
+    AccessEffect:
+      description: |-
+        What a change of an access rule does to the documents that exist, and that the caller may see.
+        It describes their current versions. Readers also need a role, or a scoped token.
+      type: object
+      properties:
+        documentCount:
+          description: Number of documents that the rule applies to, before or after the change.
+          type: string
+          format: int64
+        folders:
+          description: Up to 20 of the folders that directly contain them. For a folder's rule, those outside it come first.
+          type: array
+          items:
+            $ref: "#/components/schemas/FolderEffect"
+        folderCount:
+          description: Number of such folders, including those that are not listed.
+          type: string
+          format: int64
+        gains:
+          description: Who can read documents that they could not read before. At most 50, those with the most documents first.
+          type: array
+          items:
+            $ref: "#/components/schemas/ReaderEffect"
+        losses:
+          description: Who can no longer read documents, likewise.
+          type: array
+          items:
+            $ref: "#/components/schemas/ReaderEffect"
+        exclusions:
+          description: Up to 50 principals whom the rule allows, and a rule above it excludes.
+          type: array
+          items:
+            $ref: "#/components/schemas/AccessExclusion"
+        publicKeys:
+          description: |-
+            The public keys that gain or lose documents. Callers who may not list keys get at most one
+            entry, without a name, which has the highest counts.
+          type: array
+          items:
+            $ref: "#/components/schemas/PublicKeyEffect"
+        unknownGroups:
+          description: |-
+            The groups in the rule that neither the directory, a member's account nor a role binding has.
+            They are misspelled, or only tokens state them. Set only for admins of the tenant.
+          type: array
+          items:
+            type: string
+        listsOnly:
+          description: |-
+            The caller is no admin, so gains and losses follow from the rule's own lists, without the
+            members of groups. They name only principals from the request.
+          type: boolean
+        partial:
+          description: There are too many readers or different rules, so gains, losses or exclusions may be missing.
+          type: boolean
+    AccessExclusion:
+      description: A principal that a rule allows in vain, because readers must also pass a rule above it.
+      type: object
+      properties:
+        principal:
+          description: The user, key or group.
+          type: string
+        folder:
+          description: |-
+            The path of the folder whose rule excludes it: "/" for the whole knowledge base, and
+            connector://{id} for a connector. Empty for a source of a verified answer.
+          type: string
+        uncertain:
+          description: It depends on a group whose members are not known, so a token that states the group may pass.
+          type: boolean
+        explanation:
+          description: The exclusion and its remedy, in sentences.
+          type: string
     AccessGrant:
       description: |-
         A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
@@ -13604,6 +13712,17 @@ components:
           type: array
           items:
             type: string
+    FolderEffect:
+      description: The documents of one folder that a rule applies to.
+      type: object
+      properties:
+        folder:
+          description: The path of the folder. "/" is the top level.
+          type: string
+        documentCount:
+          description: Number of documents, without those in subfolders.
+          type: string
+          format: int64
     FolderRule:
       description: The access rule of a folder.
       type: object
@@ -13821,6 +13940,12 @@ components:
       properties:
         rule:
           $ref: "#/components/schemas/AccessRule"
+        connectorRule:
+          $ref: "#/components/schemas/AccessRule"
+          description: "Set if the rule combines that of a connector with a document's: the connector's."
+        ownRule:
+          $ref: "#/components/schemas/AccessRule"
+          description: "With connectorRule: the document's own rule. Unset if it has none."
     GetAccountRequest:
       type: object
     GetAccountResponse:
@@ -18070,6 +18195,61 @@ components:
           description: The URI as a QR code, in PNG format.
           type: string
           contentEncoding: base64
+    PreviewAccessChangeRequest:
+      description: |-
+        Exactly one of `documentId`, `folder` and `ruleId` is set.
+
+        Exactly one of `access`, `accessEdit` and `remove` is set.
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        documentId:
+          description: The id of a document.
+          type: string
+          pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          maxLength: 128
+        folder:
+          description: "The path of a folder: \"/\" for the whole knowledge base, and connector://{id} for a connector or a website."
+          type: string
+          minLength: 1
+          maxLength: 4096
+        ruleId:
+          description: The id of a named rule.
+          type: string
+          pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          maxLength: 128
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: The new rule.
+        accessEdit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: Changes the rule instead of replacing it.
+        remove:
+          description: |-
+            Removes the rule. A named rule can only be deleted if no document has it.
+
+            Constraint const: true.
+          type: boolean
+        unshare:
+          description: "For a folder: as in SetFolderAccessRequest."
+          type: boolean
+    PreviewAccessChangeResponse:
+      type: object
+      properties:
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+        warnings:
+          description: The warnings that the change would give.
+          type: array
+          items:
+            type: string
     PreviewConnectorRequest:
       type: object
       required:
@@ -18321,6 +18501,21 @@ components:
           type: string
         limits:
           $ref: "#/components/schemas/PublicKeyLimits"
+    PublicKeyEffect:
+      description: The documents that a public key gains or loses. Such a key passes no rule.
+      type: object
+      properties:
+        name:
+          description: "Format: apiKeys/{id}."
+          type: string
+        displayName:
+          type: string
+        gainedCount:
+          type: string
+          format: int64
+        lostCount:
+          type: string
+          format: int64
     PublicKeyLimits:
       description: The settings of a public key that can be changed. A visitor is a client address.
       type: object
@@ -18500,6 +18695,26 @@ components:
         end:
           type: integer
           format: int32
+    ReaderEffect:
+      description: Readers who gain or lose documents. The most specific entry applies to a reader.
+      type: object
+      properties:
+        principals:
+          description: |-
+            A user, a key, a group or everyone. Several groups stand for those who are in all of them. It is
+            empty for the readers that the caller may not be told of.
+          type: array
+          items:
+            type: string
+        documentCount:
+          description: Number of documents that they gain or lose.
+          type: string
+          format: int64
+        exceptions:
+          description: Those among them who gain or lose none. Their own counts and exceptions are not set.
+          type: array
+          items:
+            $ref: "#/components/schemas/ReaderEffect"
     ReaderState:
       description: |-
         How the text of a document relates to the server's current reader (parser) of its file type.
@@ -20573,6 +20788,9 @@ components:
       properties:
         rule:
           $ref: "#/components/schemas/AccessRule"
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+          description: What the change has done.
     SetFolderAccessRequest:
       description: At most one of `access`, `accessEdit` and `remove` is set.
       type: object
@@ -20628,6 +20846,9 @@ components:
         folder:
           $ref: "#/components/schemas/Folder"
           description: The folder after the change, without its counts.
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+          description: What the change has done.
     SetGroupRequest:
       type: object
       required:
@@ -21999,6 +22220,9 @@ components:
       properties:
         connector:
           $ref: "#/components/schemas/Connector"
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+          description: What the change of the access rule has done. Unset if the request has none.
     UpdateConversationSettingsRequest:
       type: object
       required:
@@ -22052,6 +22276,9 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+          description: What the change of the access rule has done. Unset if the request has none.
     UpdateGroupMembersRequest:
       type: object
       required:
@@ -22308,6 +22535,9 @@ components:
       properties:
         site:
           $ref: "#/components/schemas/Site"
+        effect:
+          $ref: "#/components/schemas/AccessEffect"
+          description: What the change of the access rule has done. Unset if the request has none.
     UpdateTenantConfigRequest:
       type: object
       required:

@@ -43,6 +43,9 @@ func editConnectorRule(b *base, id string, edit *kb.RuleEdit) (rule *kb.AccessRu
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := edit.CheckInherited(&b.kb.Access, kb.ItemScheme+id); err != nil {
+		return nil, nil, err
+	}
 	if rule, warnings, err = warnIfClosed(edit.Apply(pathAccessEdit, s.Access)); err != nil {
 		return nil, nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -45,5 +46,5 @@ func describeMissedMembers(k *kb.KB, events []kb.Event) []string {
 
 	slices.Sort(missed)
 	return []string{fmt.Sprintf("Members of the archive keep their own rules, which may admit more readers: %s. "+
-		"Change them with granary doc set-access.", nameSome(missed))}
+		"Change them with granary doc set-access.", wire.NameSome(missed))}
 }

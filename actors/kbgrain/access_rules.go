@@ -36,7 +36,13 @@ func (a accessRules) ruleReply(id string) *nodev1.KnowledgeBaseReply {
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: a.ruleProto(rule)}}
+
+	connector, own := rule.Parts()
+	return &nodev1.KnowledgeBaseReply{
+		Result:        &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: a.ruleProto(rule)},
+		ConnectorRule: a.ruleProto(connector),
+		OwnRule:       a.ruleProto(own),
+	}
 }
 
 func decideSetAccessRule(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {

@@ -10,9 +10,6 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// maxNamed is how many principals or documents a warning names.
-const maxNamed = 5
-
 // reviewWidening warns of a decision that admits more readers, or refuses it if the caller wants to ask its user
 // first. Every write passes here, so no route can replace a rule unnoticed.
 func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
@@ -37,7 +34,7 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 	if len(w.Folders) > 0 {
 		ways = append(
 			ways,
-			"documents leave the restricted folder "+nameSome(w.Folders)+", whose rule then no longer protects them",
+			"documents leave the restricted folder "+wire.NameSome(w.Folders)+", whose rule then no longer protects them",
 		)
 	}
 	if d.widensBySettings {
@@ -65,18 +62,11 @@ func describeWidening(w kb.Widening, namesPrincipals bool) string {
 	case slices.Contains(w.Principals, kb.Everyone):
 		text = "the earlier rule is replaced, which admits everyone who is not denied"
 	case namesPrincipals:
-		text += ": " + nameSome(w.Principals)
+		text += ": " + wire.NameSome(w.Principals)
 	}
 
 	if len(w.Documents) > 0 {
-		text += " (documents: " + nameSome(w.Documents) + ")"
+		text += " (documents: " + wire.NameSome(w.Documents) + ")"
 	}
 	return text
-}
-
-func nameSome(names []string) string {
-	if more := len(names) - maxNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
-	}
-	return strings.Join(names, ", ")
 }

@@ -3,8 +3,6 @@ package kbgrain
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -47,6 +45,9 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 		described := kbread.NewFolderRules(g.kb, nil).Describe(folder)
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Folder{Folder: described}}
 	}}
+	if err := statedRulesOf(g, m).edit(r.GetAccessEdit()).CheckInherited(&g.kb.Access, folder); err != nil {
+		return decision{}, err
+	}
 	if id, isTop := kb.ConnectorOfFolder(folder); isTop {
 		return setConnectorFolderRule(g, m, id, d)
 	}
@@ -58,11 +59,8 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 	}
 	d.warnAll(warnings)
 
-	switch {
-	case old == nil && rule == nil:
+	if old == nil && rule == nil {
 		d.warn("Nothing was removed: the folder %q has no rule of its own.", folder)
-	case old == nil && folder != kb.RootFolder:
-		d.warnAll(describeCoverage(g.kb, folder))
 	}
 
 	request := kb.FolderRuleRequest{Folder: folder, Access: rule, KeepWhenMoved: r.KeepWhenMoved, Unshare: r.GetUnshare()}
@@ -127,26 +125,10 @@ func describeSharing(p kb.Policy, r kb.FolderRuleRequest) []string {
 	case len(others) == 0 || r.Unshare:
 		return nil
 	case r.Access == nil:
-		return []string{fmt.Sprintf("The rule stays on %s, where the folder's files have also been.", nameSome(others))}
+		return []string{fmt.Sprintf("The rule stays on %s, where the folder's files have also been.", wire.NameSome(others))}
 	}
 	return []string{fmt.Sprintf("The change also applies to %s, where the folder's files have also been. "+
-		"To change only one path, use --unshare.", nameSome(others))}
-}
-
-// describeCoverage warns if the first rule of a folder covers no document, as after a typo, or also covers those in
-// other places.
-func describeCoverage(k *kb.KB, restricted string) []string {
-	covered := k.Documents.CoveredFolders(restricted)
-	if len(covered) == 0 {
-		return []string{kb.EmptyFolderWarning(restricted)}
-	}
-
-	maps.DeleteFunc(covered, func(folder string, _ bool) bool { return kb.IsInFolder(folder, restricted) })
-	if len(covered) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("The rule also covers %s, which may be the same folder under another path.",
-		nameSome(slices.Sorted(maps.Keys(covered))))}
+		"To change only one path, use --unshare.", wire.NameSome(others))}
 }
 
 // describeUnprotectedFolders warns of files that arrive unrestricted among restricted ones.
@@ -157,7 +139,7 @@ func describeUnprotectedFolders(b *base, m *nodev1.KnowledgeBaseCall, events []k
 
 	var folders []string
 	b.asCaller(m, func() { folders = b.kb.Access.UnprotectedFolders(events) })
-	for _, folder := range folders[:min(len(folders), maxNamed)] {
+	for _, folder := range folders[:min(len(folders), wire.MaxNamed)] {
 		warnings = append(warnings, kb.UnprotectedFolderWarning(b.kb.ID(), folder))
 	}
 	return warnings

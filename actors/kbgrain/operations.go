@@ -376,6 +376,12 @@ func newOperations() operationTable {
 			handle: decided(decideSetFolderAccess),
 			resend: grain.ResendWithKey,
 		},
+		key[nodev1.KnowledgeBaseCall_PreviewAccessChange](): {
+			kind:       kindRead,
+			handle:     withSettings(ifExists(previewAccessChange)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself, // it checks the caller as the write would
+		},
 		key[nodev1.KnowledgeBaseCall_ListFolders](): {
 			kind:       kindRead,
 			queue:      queueScan,

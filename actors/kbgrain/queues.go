@@ -26,7 +26,11 @@ const (
 // must run off the mailbox.
 func (b *base) runQueued(ctx context.Context, c grain.Call, work func(context.Context) error) error {
 	m, _ := c.Request().(*nodev1.KnowledgeBaseCall)
-	op := b.operations.lookUp(m)
+	return b.runInQueue(ctx, b.operations.lookUp(m), work)
+}
+
+// runInQueue is runQueued for work that is like that of another operation than its call's.
+func (b *base) runInQueue(ctx context.Context, op *operation, work func(context.Context) error) error {
 	queue, needsSlot := b.cfg.queueOf(op)
 
 	id := b.ID()

@@ -32,6 +32,7 @@ type decision struct {
 	leading []kb.Event // of a connector's documents, which may be too many for one commit
 
 	widensBySettings bool // a connector's settings may admit more readers, which no rule shows yet
+	hasEffect        bool // the reply reports the effect of a change of rules; see awaitEffect
 }
 
 // warn adds a warning to the decision's reply.
@@ -117,6 +118,8 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 	case kb.AwaitedErasure(err) != "":
 		// The wait can be long, so the write starts over, with the files and the tenant's state of that time.
 		g.work.eraser.await(c, err, grain.OrReply(c, func() { g.write(c, withoutResolvedFiles(m), decide) }))
+	case err == nil && needsEffect(&g.base, m, d):
+		awaitEffect(g, c, m, d, decide, func(decide decider) { g.decideAndReply(c, m, decide, false) })
 	case err == nil && (len(d.events) > 0 || d.record) && !isValidateOnly(m):
 		if !g.work.switcher.mustWait(d.events, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) })) {
 			g.commitDecision(c, m, d)

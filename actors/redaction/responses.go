@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
@@ -25,7 +26,7 @@ const maxSearchedIDs = 64
 // redactResponse returns the new response of a grain of some kind, or nil if it stays.
 func (d Deletions) redactResponse(kind string, response []byte) ([]byte, error) {
 	switch {
-	case !d.mayOccurIn(response):
+	case !d.mayOccurIn(response) && (kind == grain.KindTenant || !hasAccessEffect(response)):
 		return nil, nil
 	case kind == grain.KindTenant:
 		return d.redactFile(response)
@@ -42,6 +43,19 @@ func (d Deletions) mayOccurIn(response []byte) bool {
 		if bytes.Contains(response, []byte(id)) {
 			return true
 		}
+	}
+	return false
+}
+
+// hasAccessEffect reports whether a knowledge base's reply has that field, without decoding the others.
+func hasAccessEffect(response []byte) bool {
+	wanted := (*nodev1.KnowledgeBaseReply)(nil).ProtoReflect().Descriptor().Fields().ByName("access_effect").Number()
+	for len(response) > 0 {
+		number, _, size := protowire.ConsumeField(response)
+		if size < 0 || number == wanted {
+			return size >= 0
+		}
+		response = response[size:]
 	}
 	return false
 }
@@ -83,11 +97,20 @@ func (d Deletions) redactDocuments(response []byte) ([]byte, error) {
 		}
 		return nil
 	})
-	if err != nil || !isChanged {
+	if err != nil {
 		return nil, err
 	}
 
-	reply.Warnings = nil // they may name the document
+	// An effect does not say which documents it has counted, and a folder's name may have come from a deleted one alone.
+	if effect := reply.GetAccessEffect(); len(effect.GetFolders()) > 0 {
+		effect.Folders = nil
+	} else if !isChanged {
+		return nil, nil
+	}
+
+	if isChanged {
+		reply.Warnings = nil // they may name the document
+	}
 	return proto.Marshal(reply)
 }
 

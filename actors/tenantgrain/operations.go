@@ -81,6 +81,7 @@ var operations = []operation{
 	// The group directory.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).listGroups)),
 	define(kindRead, grain.ResendRead, query((*tenantGrain).listGroupMembers)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listAudiences)).forOperators(),
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).changeGroup),
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteGroup),
 

@@ -74,6 +74,7 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		"describe_tenant",
 		"end_session",
 		"finish_recheck",
+		"list_audiences",
 		"onboard_tenant",
 		"record_identity",
 		"record_storage",

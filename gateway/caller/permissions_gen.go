@@ -9,6 +9,7 @@ var permissions = map[string]permission{
 	"/granary.v1.AccessRuleService/GetAccessRule":                {RoleAdmin, scopeKnowledgeBase},
 	"/granary.v1.AccessRuleService/ListAccessRules":              {RoleAdmin, scopeKnowledgeBase},
 	"/granary.v1.AccessRuleService/ListFolders":                  {RoleViewer, scopeKnowledgeBase},
+	"/granary.v1.AccessRuleService/PreviewAccessChange":          {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.AccessRuleService/SetAccessRule":                {RoleAdmin, scopeKnowledgeBase},
 	"/granary.v1.AccessRuleService/SetFolderAccess":              {RoleAdmin, scopeKnowledgeBase},
 	"/granary.v1.AccessService/CreateApiKey":                     {RoleAdmin, scopeTenant},

@@ -1,4 +1,5 @@
 // Made by make generate: all messages and services of the API.
+export * from "./gen/granary/v1/access_effect_pb.js";
 export * from "./gen/granary/v1/access_pb.js";
 export * from "./gen/granary/v1/access_rule_pb.js";
 export * from "./gen/granary/v1/account_pb.js";

@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -212,6 +213,13 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"SetFolderAccess": one(func(m *matrix) proto.Message {
 		remove := &granaryv1.SetFolderAccessRequest_Remove{Remove: true}
 		return &granaryv1.SetFolderAccessRequest{KnowledgeBase: m.kb, Folder: "hr", Change: remove}
+	}),
+	"PreviewAccessChange": one(func(m *matrix) proto.Message {
+		return &granaryv1.PreviewAccessChangeRequest{
+			KnowledgeBase: m.kb,
+			Subject:       &granaryv1.PreviewAccessChangeRequest_DocumentId{DocumentId: path.Base(m.docName())},
+			Change:        &granaryv1.PreviewAccessChangeRequest_Remove{Remove: true},
+		}
 	}),
 	"ListAccessRules": one(
 		func(m *matrix) proto.Message { return &granaryv1.ListAccessRulesRequest{KnowledgeBase: m.kb} },

@@ -21,15 +21,14 @@ func (s accessRules) SetAccessRule(
 	ctx context.Context,
 	req *v1.SetAccessRuleRequest,
 ) (*v1.SetAccessRuleResponse, error) {
-	rule, err := service.Forward(
+	reply, err := s.askOwner(
 		ctx,
-		s.Backend,
-		req,
-		rpc.TakeRequestID(&req.RequestId),
-		(*nodev1.KnowledgeBaseReply).GetAccessRule,
+		req.GetKnowledgeBase(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetAccessRule{SetAccessRule: req}},
+		rpc.TakeRequestID(&req.RequestId),
 	)
-	return &v1.SetAccessRuleResponse{Rule: rule}, err
+	res := &v1.SetAccessRuleResponse{Rule: reply.GetAccessRule(), Effect: reply.GetAccessEffect()}
+	return res, rpc.Check(reply.GetAccessRule(), err)
 }
 
 // GetAccessRule implements the service.
@@ -37,9 +36,15 @@ func (s accessRules) GetAccessRule(
 	ctx context.Context,
 	req *v1.GetAccessRuleRequest,
 ) (*v1.GetAccessRuleResponse, error) {
-	rule, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetAccessRule,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{GetAccessRule: req}})
-	return &v1.GetAccessRuleResponse{Rule: rule}, err
+	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{GetAccessRule: req}}
+	reply, err := s.askOwner(ctx, req.GetKnowledgeBase(), call, "")
+
+	res := &v1.GetAccessRuleResponse{
+		Rule:          reply.GetAccessRule(),
+		ConnectorRule: reply.GetConnectorRule(),
+		OwnRule:       reply.GetOwnRule(),
+	}
+	return res, rpc.Check(res.GetRule(), err)
 }
 
 // ListAccessRules implements the service.
@@ -85,15 +90,24 @@ func (s accessRules) SetFolderAccess(
 		}
 	}
 
-	folder, err := service.Forward(
+	reply, err := s.askOwner(
 		ctx,
-		s.Backend,
-		req,
-		rpc.TakeRequestID(&req.RequestId),
-		(*nodev1.KnowledgeBaseReply).GetFolder,
+		req.GetKnowledgeBase(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetFolderAccess{SetFolderAccess: req}},
+		rpc.TakeRequestID(&req.RequestId),
 	)
-	return &v1.SetFolderAccessResponse{Folder: folder}, service.ExplainUnknownOperation(err)
+	res := &v1.SetFolderAccessResponse{Folder: reply.GetFolder(), Effect: reply.GetAccessEffect()}
+	return res, rpc.Check(reply.GetFolder(), service.ExplainUnknownOperation(err))
+}
+
+// PreviewAccessChange implements the service.
+func (s accessRules) PreviewAccessChange(
+	ctx context.Context,
+	req *v1.PreviewAccessChangeRequest,
+) (*v1.PreviewAccessChangeResponse, error) {
+	preview, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetAccessPreview,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewAccessChange{PreviewAccessChange: req}})
+	return preview, service.ExplainUnknownOperation(err)
 }
 
 // ExplainAccess implements the service.
@@ -113,4 +127,15 @@ func (s accessRules) ExplainAccess(
 		"",
 		(*nodev1.KnowledgeBaseReply).GetAccessExplanation,
 	)
+}
+
+// askOwner is [service.Forward] for a response that needs more of the reply than its result.
+func (s accessRules) askOwner(
+	ctx context.Context,
+	knowledgeBase string,
+	call *nodev1.KnowledgeBaseCall,
+	key string,
+) (*nodev1.KnowledgeBaseReply, error) {
+	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", knowledgeBase)
+	return s.To(id, err).Ask(ctx, call, key)
 }

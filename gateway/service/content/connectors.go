@@ -84,7 +84,8 @@ func (s connectors) UpdateConnector(
 		},
 		rpc.TakeRequestID(&req.RequestId),
 	)
-	return &v1.UpdateConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
+	res := &v1.UpdateConnectorResponse{Connector: reply.GetConnector(), Effect: reply.GetAccessEffect()}
+	return res, rpc.Check(reply.GetConnector(), err)
 }
 
 // DeleteConnector implements the service.

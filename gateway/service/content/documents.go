@@ -74,7 +74,8 @@ func (s documents) UpdateDocument(
 		},
 		rpc.TakeRequestID(&req.RequestId),
 	)
-	return &v1.UpdateDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
+	res := &v1.UpdateDocumentResponse{Document: reply.GetDocument(), Effect: reply.GetAccessEffect()}
+	return res, rpc.Check(reply.GetDocument(), err)
 }
 
 // BatchDeleteDocuments implements the service.

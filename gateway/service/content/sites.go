@@ -49,7 +49,8 @@ func (s sites) UpdateSite(ctx context.Context, req *v1.UpdateSiteRequest) (*v1.U
 		},
 		rpc.TakeRequestID(&req.RequestId),
 	)
-	return &v1.UpdateSiteResponse{Site: reply.GetSite()}, rpc.Check(reply.GetSite(), err)
+	res := &v1.UpdateSiteResponse{Site: reply.GetSite(), Effect: reply.GetAccessEffect()}
+	return res, rpc.Check(reply.GetSite(), err)
 }
 
 // DeleteSite implements the service.

@@ -46,6 +46,14 @@ func (r *AccessRule) Own() *AccessRule {
 	return r
 }
 
+// Parts returns the two rules that a bound rule combines, of which the second may be nil. Other rules have none.
+func (r *AccessRule) Parts() (connector, own *AccessRule) {
+	if !r.isBound() {
+		return nil, nil
+	}
+	return r.Bound.Connector.rule(), r.Own()
+}
+
 // OwnRuleID returns the id of the document's rule without that of its connector, or "".
 func (d *Document) OwnRuleID() string {
 	if d.access.isBound() {

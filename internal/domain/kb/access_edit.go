@@ -55,8 +55,32 @@ func (e RuleEdit) ApplyToDocument(field string, d *Document) (*AccessRule, []str
 		// Any new rule would also open the searchable version, see [Access.change].
 		return nil, nil, notEditableError("the document's searchable version has another rule than its newest, " +
 			"which was not processed; replace the whole rule")
+	case d.OwnRule() == nil && d.Access() != nil && e.needsRule():
+		return nil, nil, inheritedRuleError("document")
 	}
 	return e.Apply(field, d.access.Own())
+}
+
+// CheckInherited refuses an edit that needs a rule, if a folder or a connector has only those of the folders above it.
+func (e RuleEdit) CheckInherited(ac *Access, folder string) error {
+	connector, isTop := ConnectorOfFolder(folder)
+	own, ofConnector := ac.Policy().FolderRule(folder), ac.connectors.ruleOf(connector)
+	if isTop {
+		own = ofConnector
+	}
+
+	if own == nil && e.needsRule() && (ofConnector != nil || len(ac.Policy().Covering(folder)) > 0) {
+		return inheritedRuleError("folder")
+	}
+	return nil
+}
+
+// needsRule is false for an edit that only denies, which also makes sense where everyone is allowed.
+func (e RuleEdit) needsRule() bool { return len(e.AddAllow)+len(e.RemoveAllow)+len(e.RemoveDeny) > 0 }
+
+func inheritedRuleError(subject string) error {
+	return notEditableError("the %[1]s has no rule of its own, but inherits one, and its own could only exclude more "+
+		"readers; edit the rule that it inherits (see granary folder list), or move the %[1]s out of that folder", subject)
 }
 
 func (e RuleEdit) validate(field string) error {
@@ -74,7 +98,7 @@ func (e RuleEdit) validate(field string) error {
 
 func (e RuleEdit) checkEditable(rule *AccessRule) error {
 	switch {
-	case rule == nil && len(e.AddAllow)+len(e.RemoveAllow)+len(e.RemoveDeny) > 0:
+	case rule == nil && e.needsRule():
 		return notEditableError("there is no access rule, so every viewer is allowed; deny a principal, or set a rule")
 	case rule != nil && rule.isReference():
 		return notEditableError("the access rule %q is a named rule, which other documents may share; "+

@@ -68,18 +68,3 @@ func (p *page) withBoundRules(bound []*AccessRule, s *scratch) *page {
 	}
 	return out
 }
-
-// CoveredFolders returns the folders that have documents, and that the rule of one folder would apply to.
-func (ds *Documents) CoveredFolders(restricted string) map[string]bool {
-	covered, last := make(map[string]bool), ""
-	for folder, d := range ds.table.borrow().scanFolders {
-		if folder == last || d.State == StateDeleting {
-			continue
-		}
-		last = folder
-		if FolderCovers(restricted, folder) {
-			covered[folder] = true
-		}
-	}
-	return covered
-}

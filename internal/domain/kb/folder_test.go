@@ -299,7 +299,6 @@ func BenchmarkRestrictFolder(b *testing.B) {
 
 	rule := f.only("user:ada")
 	for b.Loop() {
-		f.Documents.CoveredFolders("hr")
 		f.restrictFolder("hr", rule)
 
 		b.StopTimer()

@@ -127,7 +127,7 @@ FOLDER is a path that "granary folder list" shows, or its end if only one folder
 for a directory on this machine, and / for the whole knowledge base.`,
 		Example: `  granary folder set-access handbook ./hr --allow group:hr --keep-when-moved
   granary folder set-access handbook connector://drive/Board --rule board
-  granary folder set-access handbook / --add-deny group:contractors
+  granary folder set-access handbook / --add-deny group:contractors --dry-run
   granary folder set-access handbook hr --none`,
 		Args: cmdutil.ExactArgs("KB", "FOLDER"),
 	}
@@ -139,6 +139,7 @@ for a directory on this machine, and / for the whole knowledge base.`,
 	unshare := cmd.Flags().Bool("unshare", false, "stop sharing the rule with the folder's other paths")
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
+	dryRun := cmdutil.AddAccessDryRunFlag(cmd.Flags())
 
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
@@ -174,12 +175,22 @@ for a directory on this machine, and / for the whole knowledge base.`,
 			return err
 		}
 
+		if *dryRun {
+			if req.GetChange() == nil {
+				return cmdutil.Usagef("--dry-run previews only a change of the rule's readers")
+			}
+			preview := cmdutil.FolderPreview(args[0], req.GetFolder(), rule, edit)
+			preview.Unshare = *unshare
+			return s.ShowAccessPreview(ctx, out, preview)
+		}
+
 		res, err := cmdutil.Call(ctx, s, s.Rules.SetFolderAccess, req)
 		// A server of an earlier release ignores the field. A connector's documents need none.
 		isConnector := strings.HasPrefix(req.GetFolder(), kb.ItemScheme)
 		if err == nil && *keep && !*none && !isConnector && !res.GetFolder().GetKeepWhenMoved() {
 			s.Warn("The server has not applied --keep-when-moved. It needs a finished upgrade to this release.")
 		}
+		defer out.NoteEffect(res.GetEffect())
 		return out.Show(res, err, func() {
 			out.Pairs(
 				nil,

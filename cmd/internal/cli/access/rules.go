@@ -39,6 +39,7 @@ func newRuleSetCmd(a *cmdutil.App) *cobra.Command {
 	flags.AddLists(cmd.Flags())
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
+	dryRun := cmdutil.AddAccessDryRunFlag(cmd.Flags())
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
 		if err != nil {
@@ -55,6 +56,10 @@ func newRuleSetCmd(a *cmdutil.App) *cobra.Command {
 			return cmdutil.Usagef("specify --allow, --require or --deny, or an edit such as --add-deny")
 		}
 
+		if *dryRun {
+			return s.ShowAccessPreview(ctx, out, cmdutil.NamedRulePreview(args[0], args[1], rule, edit))
+		}
+
 		rule.Id = args[1]
 		res, err := cmdutil.Call(ctx, s, s.Rules.SetAccessRule, &granaryv1.SetAccessRuleRequest{
 			KnowledgeBase: resource.KBName(args[0]),
@@ -62,6 +67,7 @@ func newRuleSetCmd(a *cmdutil.App) *cobra.Command {
 			Edit:          edit,
 			RequestId:     cmdutil.RequestID(),
 		})
+		defer out.NoteEffect(res.GetEffect())
 		return out.Show(res, err, func() { out.Pairs(nil, rulePairs(res.GetRule())) })
 	})
 	return cmd

@@ -171,8 +171,15 @@ A new access rule replaces the connector's rule, and applies to all its document
 		}
 
 		if f.dryRun {
+			if edit != nil || slices.Contains(paths, "access") {
+				preview := cmdutil.ConnectorPreview(args[0], c.GetName(), c.GetAccess(), edit)
+				if err := s.NoteAccessPreview(ctx, out, preview); err != nil {
+					return err
+				}
+			}
 			return previewConnector(ctx, s, out, args[0], c)
 		}
+
 		res, err := cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{
 			Connector:  c,
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
@@ -180,6 +187,7 @@ A new access rule replaces the connector's rule, and applies to all its document
 			SkipCheck:  f.skipCheck,
 			RequestId:  cmdutil.RequestID(),
 		})
+		defer out.NoteEffect(res.GetEffect())
 		return out.Show(res, err, func() { printConnector(out, res.GetConnector()) })
 	})
 	return cmd

@@ -298,6 +298,7 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 	paused := cmd.Flags().Bool("paused", false, "pause scheduled crawls; --paused=false resumes them")
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
+	dryRun := cmdutil.AddAccessDryRunFlag(cmd.Flags())
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		site, paths, err := f.Site(cmd)
 		if err != nil {
@@ -326,12 +327,20 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 		if site.Name, err = resolveSite(ctx, s, args[0], args[1]); err != nil {
 			return err
 		}
+		if *dryRun {
+			if edit == nil && !slices.Contains(paths, "access") {
+				return cmdutil.Usagef("--dry-run previews only a change of the access rule")
+			}
+			return s.ShowAccessPreview(ctx, out, cmdutil.ConnectorPreview(args[0], site.GetName(), site.GetAccess(), edit))
+		}
+
 		res, err := cmdutil.Call(ctx, s, s.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{
 			Site:       site,
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
 			AccessEdit: edit,
 			RequestId:  cmdutil.RequestID(),
 		})
+		defer out.NoteEffect(res.GetEffect())
 		return out.Show(res, err, func() { printSite(out, res.GetSite()) })
 	})
 	return cmd

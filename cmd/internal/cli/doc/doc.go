@@ -411,6 +411,7 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 		"remove the document's own rule; those of its folders and its connector still apply")
 	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
 	a.AddWideningFlag(cmd)
+	dryRun := cmdutil.AddAccessDryRunFlag(cmd.Flags())
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
 		if err != nil {
@@ -430,6 +431,14 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 				"or an edit such as --add-deny")
 		}
 
+		if *dryRun {
+			preview := func(name string) (*granaryv1.PreviewAccessChangeResponse, error) {
+				return s.PreviewAccess(ctx, cmdutil.DocumentPreview(args[0], name, rule, edit))
+			}
+			res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], preview)
+			return out.ShowAccessPreview(res, err)
+		}
+
 		res, err := cmdutil.WithDocument(
 			ctx,
 			s,
@@ -444,6 +453,7 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 				})
 			},
 		)
+		defer out.NoteEffect(res.GetEffect())
 		return showDocument(out, res, res.GetDocument(), err)
 	})
 	return cmd

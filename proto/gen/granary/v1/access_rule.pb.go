@@ -345,8 +345,10 @@ func (x *SetAccessRuleRequest) GetEdit() *AccessRuleEdit {
 }
 
 type SetAccessRuleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rule          *AccessRule            `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rule  *AccessRule            `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	// What the change has done.
+	Effect        *AccessEffect `protobuf:"bytes,10,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +386,13 @@ func (*SetAccessRuleResponse) Descriptor() ([]byte, []int) {
 func (x *SetAccessRuleResponse) GetRule() *AccessRule {
 	if x != nil {
 		return x.Rule
+	}
+	return nil
+}
+
+func (x *SetAccessRuleResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
 	}
 	return nil
 }
@@ -443,8 +452,12 @@ func (x *GetAccessRuleRequest) GetId() string {
 }
 
 type GetAccessRuleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rule          *AccessRule            `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rule  *AccessRule            `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	// Set if the rule combines that of a connector with a document's: the connector's.
+	ConnectorRule *AccessRule `protobuf:"bytes,2,opt,name=connector_rule,json=connectorRule,proto3" json:"connector_rule,omitempty"`
+	// With connector_rule: the document's own rule. Unset if it has none.
+	OwnRule       *AccessRule `protobuf:"bytes,3,opt,name=own_rule,json=ownRule,proto3" json:"own_rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +495,20 @@ func (*GetAccessRuleResponse) Descriptor() ([]byte, []int) {
 func (x *GetAccessRuleResponse) GetRule() *AccessRule {
 	if x != nil {
 		return x.Rule
+	}
+	return nil
+}
+
+func (x *GetAccessRuleResponse) GetConnectorRule() *AccessRule {
+	if x != nil {
+		return x.ConnectorRule
+	}
+	return nil
+}
+
+func (x *GetAccessRuleResponse) GetOwnRule() *AccessRule {
+	if x != nil {
+		return x.OwnRule
 	}
 	return nil
 }
@@ -665,6 +692,243 @@ func (x *DeleteAccessRuleRequest) GetRequestId() string {
 	return ""
 }
 
+type PreviewAccessChangeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Types that are valid to be assigned to Subject:
+	//
+	//	*PreviewAccessChangeRequest_DocumentId
+	//	*PreviewAccessChangeRequest_Folder
+	//	*PreviewAccessChangeRequest_RuleId
+	Subject isPreviewAccessChangeRequest_Subject `protobuf_oneof:"subject"`
+	// Types that are valid to be assigned to Change:
+	//
+	//	*PreviewAccessChangeRequest_Access
+	//	*PreviewAccessChangeRequest_AccessEdit
+	//	*PreviewAccessChangeRequest_Remove
+	Change isPreviewAccessChangeRequest_Change `protobuf_oneof:"change"`
+	// For a folder: as in SetFolderAccessRequest.
+	Unshare       bool `protobuf:"varint,8,opt,name=unshare,proto3" json:"unshare,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewAccessChangeRequest) Reset() {
+	*x = PreviewAccessChangeRequest{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewAccessChangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewAccessChangeRequest) ProtoMessage() {}
+
+func (x *PreviewAccessChangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewAccessChangeRequest.ProtoReflect.Descriptor instead.
+func (*PreviewAccessChangeRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PreviewAccessChangeRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *PreviewAccessChangeRequest) GetSubject() isPreviewAccessChangeRequest_Subject {
+	if x != nil {
+		return x.Subject
+	}
+	return nil
+}
+
+func (x *PreviewAccessChangeRequest) GetDocumentId() string {
+	if x != nil {
+		if x, ok := x.Subject.(*PreviewAccessChangeRequest_DocumentId); ok {
+			return x.DocumentId
+		}
+	}
+	return ""
+}
+
+func (x *PreviewAccessChangeRequest) GetFolder() string {
+	if x != nil {
+		if x, ok := x.Subject.(*PreviewAccessChangeRequest_Folder); ok {
+			return x.Folder
+		}
+	}
+	return ""
+}
+
+func (x *PreviewAccessChangeRequest) GetRuleId() string {
+	if x != nil {
+		if x, ok := x.Subject.(*PreviewAccessChangeRequest_RuleId); ok {
+			return x.RuleId
+		}
+	}
+	return ""
+}
+
+func (x *PreviewAccessChangeRequest) GetChange() isPreviewAccessChangeRequest_Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *PreviewAccessChangeRequest) GetAccess() *AccessRule {
+	if x != nil {
+		if x, ok := x.Change.(*PreviewAccessChangeRequest_Access); ok {
+			return x.Access
+		}
+	}
+	return nil
+}
+
+func (x *PreviewAccessChangeRequest) GetAccessEdit() *AccessRuleEdit {
+	if x != nil {
+		if x, ok := x.Change.(*PreviewAccessChangeRequest_AccessEdit); ok {
+			return x.AccessEdit
+		}
+	}
+	return nil
+}
+
+func (x *PreviewAccessChangeRequest) GetRemove() bool {
+	if x != nil {
+		if x, ok := x.Change.(*PreviewAccessChangeRequest_Remove); ok {
+			return x.Remove
+		}
+	}
+	return false
+}
+
+func (x *PreviewAccessChangeRequest) GetUnshare() bool {
+	if x != nil {
+		return x.Unshare
+	}
+	return false
+}
+
+type isPreviewAccessChangeRequest_Subject interface {
+	isPreviewAccessChangeRequest_Subject()
+}
+
+type PreviewAccessChangeRequest_DocumentId struct {
+	// The id of a document.
+	DocumentId string `protobuf:"bytes,2,opt,name=document_id,json=documentId,proto3,oneof"`
+}
+
+type PreviewAccessChangeRequest_Folder struct {
+	// The path of a folder: "/" for the whole knowledge base, and connector://{id} for a connector or a website.
+	Folder string `protobuf:"bytes,3,opt,name=folder,proto3,oneof"`
+}
+
+type PreviewAccessChangeRequest_RuleId struct {
+	// The id of a named rule.
+	RuleId string `protobuf:"bytes,4,opt,name=rule_id,json=ruleId,proto3,oneof"`
+}
+
+func (*PreviewAccessChangeRequest_DocumentId) isPreviewAccessChangeRequest_Subject() {}
+
+func (*PreviewAccessChangeRequest_Folder) isPreviewAccessChangeRequest_Subject() {}
+
+func (*PreviewAccessChangeRequest_RuleId) isPreviewAccessChangeRequest_Subject() {}
+
+type isPreviewAccessChangeRequest_Change interface {
+	isPreviewAccessChangeRequest_Change()
+}
+
+type PreviewAccessChangeRequest_Access struct {
+	// The new rule.
+	Access *AccessRule `protobuf:"bytes,5,opt,name=access,proto3,oneof"`
+}
+
+type PreviewAccessChangeRequest_AccessEdit struct {
+	// Changes the rule instead of replacing it.
+	AccessEdit *AccessRuleEdit `protobuf:"bytes,6,opt,name=access_edit,json=accessEdit,proto3,oneof"`
+}
+
+type PreviewAccessChangeRequest_Remove struct {
+	// Removes the rule. A named rule can only be deleted if no document has it.
+	Remove bool `protobuf:"varint,7,opt,name=remove,proto3,oneof"`
+}
+
+func (*PreviewAccessChangeRequest_Access) isPreviewAccessChangeRequest_Change() {}
+
+func (*PreviewAccessChangeRequest_AccessEdit) isPreviewAccessChangeRequest_Change() {}
+
+func (*PreviewAccessChangeRequest_Remove) isPreviewAccessChangeRequest_Change() {}
+
+type PreviewAccessChangeResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Effect *AccessEffect          `protobuf:"bytes,1,opt,name=effect,proto3" json:"effect,omitempty"`
+	// The warnings that the change would give.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewAccessChangeResponse) Reset() {
+	*x = PreviewAccessChangeResponse{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewAccessChangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewAccessChangeResponse) ProtoMessage() {}
+
+func (x *PreviewAccessChangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewAccessChangeResponse.ProtoReflect.Descriptor instead.
+func (*PreviewAccessChangeResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PreviewAccessChangeResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
+	}
+	return nil
+}
+
+func (x *PreviewAccessChangeResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type ExplainAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{kb}/documents/{doc}.
@@ -676,7 +940,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +952,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +965,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExplainAccessRequest) GetDocument() string {
@@ -742,7 +1006,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +1018,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +1031,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExplainAccessResponse) GetVisible() bool {
@@ -858,7 +1122,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +1134,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[13]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +1147,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Folder) GetPath() string {
@@ -982,7 +1246,7 @@ type FolderRule struct {
 
 func (x *FolderRule) Reset() {
 	*x = FolderRule{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1258,7 @@ func (x *FolderRule) String() string {
 func (*FolderRule) ProtoMessage() {}
 
 func (x *FolderRule) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[14]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1271,7 @@ func (x *FolderRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderRule.ProtoReflect.Descriptor instead.
 func (*FolderRule) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FolderRule) GetFolder() string {
@@ -1065,7 +1329,7 @@ type ListFoldersRequest struct {
 
 func (x *ListFoldersRequest) Reset() {
 	*x = ListFoldersRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1341,7 @@ func (x *ListFoldersRequest) String() string {
 func (*ListFoldersRequest) ProtoMessage() {}
 
 func (x *ListFoldersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[15]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1354,7 @@ func (x *ListFoldersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFoldersRequest.ProtoReflect.Descriptor instead.
 func (*ListFoldersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListFoldersRequest) GetKnowledgeBase() string {
@@ -1148,7 +1412,7 @@ type ListFoldersResponse struct {
 
 func (x *ListFoldersResponse) Reset() {
 	*x = ListFoldersResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1424,7 @@ func (x *ListFoldersResponse) String() string {
 func (*ListFoldersResponse) ProtoMessage() {}
 
 func (x *ListFoldersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[16]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1437,7 @@ func (x *ListFoldersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFoldersResponse.ProtoReflect.Descriptor instead.
 func (*ListFoldersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListFoldersResponse) GetFolders() []*Folder {
@@ -1229,7 +1493,7 @@ type SetFolderAccessRequest struct {
 
 func (x *SetFolderAccessRequest) Reset() {
 	*x = SetFolderAccessRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1505,7 @@ func (x *SetFolderAccessRequest) String() string {
 func (*SetFolderAccessRequest) ProtoMessage() {}
 
 func (x *SetFolderAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[17]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1518,7 @@ func (x *SetFolderAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFolderAccessRequest.ProtoReflect.Descriptor instead.
 func (*SetFolderAccessRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetFolderAccessRequest) GetKnowledgeBase() string {
@@ -1361,14 +1625,16 @@ func (*SetFolderAccessRequest_Remove) isSetFolderAccessRequest_Change() {}
 type SetFolderAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The folder after the change, without its counts.
-	Folder        *Folder `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	Folder *Folder `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	// What the change has done.
+	Effect        *AccessEffect `protobuf:"bytes,10,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetFolderAccessResponse) Reset() {
 	*x = SetFolderAccessResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +1646,7 @@ func (x *SetFolderAccessResponse) String() string {
 func (*SetFolderAccessResponse) ProtoMessage() {}
 
 func (x *SetFolderAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[18]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1393,7 +1659,7 @@ func (x *SetFolderAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFolderAccessResponse.ProtoReflect.Descriptor instead.
 func (*SetFolderAccessResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetFolderAccessResponse) GetFolder() *Folder {
@@ -1403,12 +1669,19 @@ func (x *SetFolderAccessResponse) GetFolder() *Folder {
 	return nil
 }
 
+func (x *SetFolderAccessResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
+	}
+	return nil
+}
+
 var File_granary_v1_access_rule_proto protoreflect.FileDescriptor
 
 const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\n" +
 	"\x1cgranary/v1/access_rule.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1bgranary/v1/permission.proto\"\xbd\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1bgranary/v1/permission.proto\"\xbd\x01\n" +
 	"\n" +
 	"AccessRule\x12G\n" +
 	"\x02id\x18\x01 \x01(\tB7\xbaH4r2\x18\x80\x012-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x02id\x12+\n" +
@@ -1433,15 +1706,19 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x04rule\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleB\x06\xbaH\x03\xc8\x01\x01R\x04rule\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12.\n" +
-	"\x04edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditR\x04edit\"C\n" +
+	"\x04edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditR\x04edit\"u\n" +
 	"\x15SetAccessRuleResponse\x12*\n" +
-	"\x04rule\x18\x01 \x01(\v2\x16.granary.v1.AccessRuleR\x04rule\"\x97\x01\n" +
+	"\x04rule\x18\x01 \x01(\v2\x16.granary.v1.AccessRuleR\x04rule\x120\n" +
+	"\x06effect\x18\n" +
+	" \x01(\v2\x18.granary.v1.AccessEffectR\x06effect\"\x97\x01\n" +
 	"\x14GetAccessRuleRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1a\n" +
 	"\x02id\x18\x02 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\x02id\"C\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\x02id\"\xb5\x01\n" +
 	"\x15GetAccessRuleResponse\x12*\n" +
-	"\x04rule\x18\x01 \x01(\v2\x16.granary.v1.AccessRuleR\x04rule\"\xcf\x01\n" +
+	"\x04rule\x18\x01 \x01(\v2\x16.granary.v1.AccessRuleR\x04rule\x12=\n" +
+	"\x0econnector_rule\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleR\rconnectorRule\x121\n" +
+	"\bown_rule\x18\x03 \x01(\v2\x16.granary.v1.AccessRuleR\aownRule\"\xcf\x01\n" +
 	"\x16ListAccessRulesRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -1456,7 +1733,24 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\x02id\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"t\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xa2\x04\n" +
+	"\x1aPreviewAccessChangeRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12W\n" +
+	"\vdocument_id\x18\x02 \x01(\tB4\xbaH1r/\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$H\x00R\n" +
+	"documentId\x12$\n" +
+	"\x06folder\x18\x03 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80 H\x00R\x06folder\x12O\n" +
+	"\arule_id\x18\x04 \x01(\tB4\xbaH1r/\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$H\x00R\x06ruleId\x120\n" +
+	"\x06access\x18\x05 \x01(\v2\x16.granary.v1.AccessRuleH\x01R\x06access\x12=\n" +
+	"\vaccess_edit\x18\x06 \x01(\v2\x1a.granary.v1.AccessRuleEditH\x01R\n" +
+	"accessEdit\x12!\n" +
+	"\x06remove\x18\a \x01(\bB\a\xbaH\x04j\x02\b\x01H\x01R\x06remove\x12\x18\n" +
+	"\aunshare\x18\b \x01(\bR\aunshareB\x10\n" +
+	"\asubject\x12\x05\xbaH\x02\b\x01B\x0f\n" +
+	"\x06change\x12\x05\xbaH\x02\b\x01\"k\n" +
+	"\x1bPreviewAccessChangeResponse\x120\n" +
+	"\x06effect\x18\x01 \x01(\v2\x18.granary.v1.AccessEffectR\x06effect\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"t\n" +
 	"\x14ExplainAccessRequest\x12&\n" +
 	"\bdocument\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\bdocument\x124\n" +
@@ -1524,16 +1818,19 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\x0fkeep_when_moved\x18\x1f \x01(\bH\x01R\rkeepWhenMoved\x88\x01\x01\x12\x18\n" +
 	"\aunshare\x18  \x01(\bR\aunshareB\b\n" +
 	"\x06changeB\x12\n" +
-	"\x10_keep_when_moved\"E\n" +
+	"\x10_keep_when_moved\"w\n" +
 	"\x17SetFolderAccessResponse\x12*\n" +
-	"\x06folder\x18\x01 \x01(\v2\x12.granary.v1.FolderR\x06folder2\xc9\x05\n" +
+	"\x06folder\x18\x01 \x01(\v2\x12.granary.v1.FolderR\x06folder\x120\n" +
+	"\x06effect\x18\n" +
+	" \x01(\v2\x18.granary.v1.AccessEffectR\x06effect2\xbe\x06\n" +
 	"\x11AccessRuleService\x12a\n" +
 	"\rSetAccessRule\x12 .granary.v1.SetAccessRuleRequest\x1a!.granary.v1.SetAccessRuleResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12a\n" +
 	"\rGetAccessRule\x12 .granary.v1.GetAccessRuleRequest\x1a!.granary.v1.GetAccessRuleResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01\x12g\n" +
 	"\x0fListAccessRules\x12\".granary.v1.ListAccessRulesRequest\x1a#.granary.v1.ListAccessRulesResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01\x12\\\n" +
 	"\x10DeleteAccessRule\x12#.granary.v1.DeleteAccessRuleRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12[\n" +
 	"\vListFolders\x12\x1e.granary.v1.ListFoldersRequest\x1a\x1f.granary.v1.ListFoldersResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12g\n" +
-	"\x0fSetFolderAccess\x12\".granary.v1.SetFolderAccessRequest\x1a#.granary.v1.SetFolderAccessResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12a\n" +
+	"\x0fSetFolderAccess\x12\".granary.v1.SetFolderAccessRequest\x1a#.granary.v1.SetFolderAccessResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x02\x12s\n" +
+	"\x13PreviewAccessChange\x12&.granary.v1.PreviewAccessChangeRequest\x1a'.granary.v1.PreviewAccessChangeResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12a\n" +
 	"\rExplainAccess\x12 .granary.v1.ExplainAccessRequest\x1a!.granary.v1.ExplainAccessResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -1548,67 +1845,79 @@ func file_granary_v1_access_rule_proto_rawDescGZIP() []byte {
 	return file_granary_v1_access_rule_proto_rawDescData
 }
 
-var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_granary_v1_access_rule_proto_goTypes = []any{
-	(*AccessRule)(nil),              // 0: granary.v1.AccessRule
-	(*AllowList)(nil),               // 1: granary.v1.AllowList
-	(*AccessRuleEdit)(nil),          // 2: granary.v1.AccessRuleEdit
-	(*EndUser)(nil),                 // 3: granary.v1.EndUser
-	(*SetAccessRuleRequest)(nil),    // 4: granary.v1.SetAccessRuleRequest
-	(*SetAccessRuleResponse)(nil),   // 5: granary.v1.SetAccessRuleResponse
-	(*GetAccessRuleRequest)(nil),    // 6: granary.v1.GetAccessRuleRequest
-	(*GetAccessRuleResponse)(nil),   // 7: granary.v1.GetAccessRuleResponse
-	(*ListAccessRulesRequest)(nil),  // 8: granary.v1.ListAccessRulesRequest
-	(*ListAccessRulesResponse)(nil), // 9: granary.v1.ListAccessRulesResponse
-	(*DeleteAccessRuleRequest)(nil), // 10: granary.v1.DeleteAccessRuleRequest
-	(*ExplainAccessRequest)(nil),    // 11: granary.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),   // 12: granary.v1.ExplainAccessResponse
-	(*Folder)(nil),                  // 13: granary.v1.Folder
-	(*FolderRule)(nil),              // 14: granary.v1.FolderRule
-	(*ListFoldersRequest)(nil),      // 15: granary.v1.ListFoldersRequest
-	(*ListFoldersResponse)(nil),     // 16: granary.v1.ListFoldersResponse
-	(*SetFolderAccessRequest)(nil),  // 17: granary.v1.SetFolderAccessRequest
-	(*SetFolderAccessResponse)(nil), // 18: granary.v1.SetFolderAccessResponse
-	(*emptypb.Empty)(nil),           // 19: google.protobuf.Empty
+	(*AccessRule)(nil),                  // 0: granary.v1.AccessRule
+	(*AllowList)(nil),                   // 1: granary.v1.AllowList
+	(*AccessRuleEdit)(nil),              // 2: granary.v1.AccessRuleEdit
+	(*EndUser)(nil),                     // 3: granary.v1.EndUser
+	(*SetAccessRuleRequest)(nil),        // 4: granary.v1.SetAccessRuleRequest
+	(*SetAccessRuleResponse)(nil),       // 5: granary.v1.SetAccessRuleResponse
+	(*GetAccessRuleRequest)(nil),        // 6: granary.v1.GetAccessRuleRequest
+	(*GetAccessRuleResponse)(nil),       // 7: granary.v1.GetAccessRuleResponse
+	(*ListAccessRulesRequest)(nil),      // 8: granary.v1.ListAccessRulesRequest
+	(*ListAccessRulesResponse)(nil),     // 9: granary.v1.ListAccessRulesResponse
+	(*DeleteAccessRuleRequest)(nil),     // 10: granary.v1.DeleteAccessRuleRequest
+	(*PreviewAccessChangeRequest)(nil),  // 11: granary.v1.PreviewAccessChangeRequest
+	(*PreviewAccessChangeResponse)(nil), // 12: granary.v1.PreviewAccessChangeResponse
+	(*ExplainAccessRequest)(nil),        // 13: granary.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),       // 14: granary.v1.ExplainAccessResponse
+	(*Folder)(nil),                      // 15: granary.v1.Folder
+	(*FolderRule)(nil),                  // 16: granary.v1.FolderRule
+	(*ListFoldersRequest)(nil),          // 17: granary.v1.ListFoldersRequest
+	(*ListFoldersResponse)(nil),         // 18: granary.v1.ListFoldersResponse
+	(*SetFolderAccessRequest)(nil),      // 19: granary.v1.SetFolderAccessRequest
+	(*SetFolderAccessResponse)(nil),     // 20: granary.v1.SetFolderAccessResponse
+	(*AccessEffect)(nil),                // 21: granary.v1.AccessEffect
+	(*emptypb.Empty)(nil),               // 22: google.protobuf.Empty
 }
 var file_granary_v1_access_rule_proto_depIdxs = []int32{
 	1,  // 0: granary.v1.AccessRule.allow:type_name -> granary.v1.AllowList
 	0,  // 1: granary.v1.SetAccessRuleRequest.rule:type_name -> granary.v1.AccessRule
 	2,  // 2: granary.v1.SetAccessRuleRequest.edit:type_name -> granary.v1.AccessRuleEdit
 	0,  // 3: granary.v1.SetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
-	0,  // 4: granary.v1.GetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
-	0,  // 5: granary.v1.ListAccessRulesResponse.rules:type_name -> granary.v1.AccessRule
-	3,  // 6: granary.v1.ExplainAccessRequest.as_user:type_name -> granary.v1.EndUser
-	0,  // 7: granary.v1.ExplainAccessResponse.rule:type_name -> granary.v1.AccessRule
-	1,  // 8: granary.v1.ExplainAccessResponse.allowed_by:type_name -> granary.v1.AllowList
-	14, // 9: granary.v1.ExplainAccessResponse.folder_rules:type_name -> granary.v1.FolderRule
-	0,  // 10: granary.v1.Folder.access:type_name -> granary.v1.AccessRule
-	14, // 11: granary.v1.Folder.inherited:type_name -> granary.v1.FolderRule
-	0,  // 12: granary.v1.FolderRule.access:type_name -> granary.v1.AccessRule
-	13, // 13: granary.v1.ListFoldersResponse.folders:type_name -> granary.v1.Folder
-	13, // 14: granary.v1.ListFoldersResponse.folder:type_name -> granary.v1.Folder
-	0,  // 15: granary.v1.SetFolderAccessRequest.access:type_name -> granary.v1.AccessRule
-	2,  // 16: granary.v1.SetFolderAccessRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
-	13, // 17: granary.v1.SetFolderAccessResponse.folder:type_name -> granary.v1.Folder
-	4,  // 18: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
-	6,  // 19: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
-	8,  // 20: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
-	10, // 21: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
-	15, // 22: granary.v1.AccessRuleService.ListFolders:input_type -> granary.v1.ListFoldersRequest
-	17, // 23: granary.v1.AccessRuleService.SetFolderAccess:input_type -> granary.v1.SetFolderAccessRequest
-	11, // 24: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
-	5,  // 25: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
-	7,  // 26: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
-	9,  // 27: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
-	19, // 28: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
-	16, // 29: granary.v1.AccessRuleService.ListFolders:output_type -> granary.v1.ListFoldersResponse
-	18, // 30: granary.v1.AccessRuleService.SetFolderAccess:output_type -> granary.v1.SetFolderAccessResponse
-	12, // 31: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
-	25, // [25:32] is the sub-list for method output_type
-	18, // [18:25] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	21, // 4: granary.v1.SetAccessRuleResponse.effect:type_name -> granary.v1.AccessEffect
+	0,  // 5: granary.v1.GetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
+	0,  // 6: granary.v1.GetAccessRuleResponse.connector_rule:type_name -> granary.v1.AccessRule
+	0,  // 7: granary.v1.GetAccessRuleResponse.own_rule:type_name -> granary.v1.AccessRule
+	0,  // 8: granary.v1.ListAccessRulesResponse.rules:type_name -> granary.v1.AccessRule
+	0,  // 9: granary.v1.PreviewAccessChangeRequest.access:type_name -> granary.v1.AccessRule
+	2,  // 10: granary.v1.PreviewAccessChangeRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	21, // 11: granary.v1.PreviewAccessChangeResponse.effect:type_name -> granary.v1.AccessEffect
+	3,  // 12: granary.v1.ExplainAccessRequest.as_user:type_name -> granary.v1.EndUser
+	0,  // 13: granary.v1.ExplainAccessResponse.rule:type_name -> granary.v1.AccessRule
+	1,  // 14: granary.v1.ExplainAccessResponse.allowed_by:type_name -> granary.v1.AllowList
+	16, // 15: granary.v1.ExplainAccessResponse.folder_rules:type_name -> granary.v1.FolderRule
+	0,  // 16: granary.v1.Folder.access:type_name -> granary.v1.AccessRule
+	16, // 17: granary.v1.Folder.inherited:type_name -> granary.v1.FolderRule
+	0,  // 18: granary.v1.FolderRule.access:type_name -> granary.v1.AccessRule
+	15, // 19: granary.v1.ListFoldersResponse.folders:type_name -> granary.v1.Folder
+	15, // 20: granary.v1.ListFoldersResponse.folder:type_name -> granary.v1.Folder
+	0,  // 21: granary.v1.SetFolderAccessRequest.access:type_name -> granary.v1.AccessRule
+	2,  // 22: granary.v1.SetFolderAccessRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	15, // 23: granary.v1.SetFolderAccessResponse.folder:type_name -> granary.v1.Folder
+	21, // 24: granary.v1.SetFolderAccessResponse.effect:type_name -> granary.v1.AccessEffect
+	4,  // 25: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
+	6,  // 26: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
+	8,  // 27: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
+	10, // 28: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
+	17, // 29: granary.v1.AccessRuleService.ListFolders:input_type -> granary.v1.ListFoldersRequest
+	19, // 30: granary.v1.AccessRuleService.SetFolderAccess:input_type -> granary.v1.SetFolderAccessRequest
+	11, // 31: granary.v1.AccessRuleService.PreviewAccessChange:input_type -> granary.v1.PreviewAccessChangeRequest
+	13, // 32: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
+	5,  // 33: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
+	7,  // 34: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
+	9,  // 35: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
+	22, // 36: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
+	18, // 37: granary.v1.AccessRuleService.ListFolders:output_type -> granary.v1.ListFoldersResponse
+	20, // 38: granary.v1.AccessRuleService.SetFolderAccess:output_type -> granary.v1.SetFolderAccessResponse
+	12, // 39: granary.v1.AccessRuleService.PreviewAccessChange:output_type -> granary.v1.PreviewAccessChangeResponse
+	14, // 40: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
+	33, // [33:41] is the sub-list for method output_type
+	25, // [25:33] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_access_rule_proto_init() }
@@ -1616,8 +1925,17 @@ func file_granary_v1_access_rule_proto_init() {
 	if File_granary_v1_access_rule_proto != nil {
 		return
 	}
+	file_granary_v1_access_effect_proto_init()
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_access_rule_proto_msgTypes[17].OneofWrappers = []any{
+	file_granary_v1_access_rule_proto_msgTypes[11].OneofWrappers = []any{
+		(*PreviewAccessChangeRequest_DocumentId)(nil),
+		(*PreviewAccessChangeRequest_Folder)(nil),
+		(*PreviewAccessChangeRequest_RuleId)(nil),
+		(*PreviewAccessChangeRequest_Access)(nil),
+		(*PreviewAccessChangeRequest_AccessEdit)(nil),
+		(*PreviewAccessChangeRequest_Remove)(nil),
+	}
+	file_granary_v1_access_rule_proto_msgTypes[19].OneofWrappers = []any{
 		(*SetFolderAccessRequest_Access)(nil),
 		(*SetFolderAccessRequest_AccessEdit)(nil),
 		(*SetFolderAccessRequest_Remove)(nil),
@@ -1628,7 +1946,7 @@ func file_granary_v1_access_rule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_access_rule_proto_rawDesc), len(file_granary_v1_access_rule_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

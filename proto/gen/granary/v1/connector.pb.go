@@ -1137,8 +1137,10 @@ func (x *UpdateConnectorRequest) GetAccessEdit() *AccessRuleEdit {
 }
 
 type UpdateConnectorResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Connector     *Connector             `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Connector *Connector             `protobuf:"bytes,1,opt,name=connector,proto3" json:"connector,omitempty"`
+	// What the change of the access rule has done. Unset if the request has none.
+	Effect        *AccessEffect `protobuf:"bytes,10,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1176,6 +1178,13 @@ func (*UpdateConnectorResponse) Descriptor() ([]byte, []int) {
 func (x *UpdateConnectorResponse) GetConnector() *Connector {
 	if x != nil {
 		return x.Connector
+	}
+	return nil
+}
+
+func (x *UpdateConnectorResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
 	}
 	return nil
 }
@@ -1750,7 +1759,7 @@ var File_granary_v1_connector_proto protoreflect.FileDescriptor
 const file_granary_v1_connector_proto_rawDesc = "" +
 	"\n" +
 	"\x1agranary/v1/connector.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xeb\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xeb\x01\n" +
 	"\rConnectorType\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12 \n" +
@@ -1855,9 +1864,11 @@ const file_granary_v1_connector_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12;\n" +
 	"\vaccess_edit\x18\x05 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
-	"accessEdit\"N\n" +
+	"accessEdit\"\x80\x01\n" +
 	"\x17UpdateConnectorResponse\x123\n" +
-	"\tconnector\x18\x01 \x01(\v2\x15.granary.v1.ConnectorR\tconnector\"\xe2\x01\n" +
+	"\tconnector\x18\x01 \x01(\v2\x15.granary.v1.ConnectorR\tconnector\x120\n" +
+	"\x06effect\x18\n" +
+	" \x01(\v2\x18.granary.v1.AccessEffectR\x06effect\"\xe2\x01\n" +
 	"\x16DeleteConnectorRequest\x12t\n" +
 	"\x04name\x18\x01 \x01(\tB`\xbaH]r[\x10\x01\x18\xa0\x012T^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/connectors/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12)\n" +
 	"\x10delete_documents\x18\x02 \x01(\bR\x0fdeleteDocuments\x12'\n" +
@@ -1958,7 +1969,8 @@ var file_granary_v1_connector_proto_goTypes = []any{
 	(*DocumentError)(nil),              // 29: granary.v1.DocumentError
 	(*fieldmaskpb.FieldMask)(nil),      // 30: google.protobuf.FieldMask
 	(*AccessRuleEdit)(nil),             // 31: granary.v1.AccessRuleEdit
-	(*emptypb.Empty)(nil),              // 32: google.protobuf.Empty
+	(*AccessEffect)(nil),               // 32: granary.v1.AccessEffect
+	(*emptypb.Empty)(nil),              // 33: google.protobuf.Empty
 }
 var file_granary_v1_connector_proto_depIdxs = []int32{
 	1,  // 0: granary.v1.ConnectorType.settings:type_name -> granary.v1.ConnectorSetting
@@ -1984,36 +1996,37 @@ var file_granary_v1_connector_proto_depIdxs = []int32{
 	30, // 20: granary.v1.UpdateConnectorRequest.update_mask:type_name -> google.protobuf.FieldMask
 	31, // 21: granary.v1.UpdateConnectorRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
 	2,  // 22: granary.v1.UpdateConnectorResponse.connector:type_name -> granary.v1.Connector
-	3,  // 23: granary.v1.RunConnectorResponse.run:type_name -> granary.v1.ConnectorRun
-	3,  // 24: granary.v1.ListConnectorRunsResponse.runs:type_name -> granary.v1.ConnectorRun
-	2,  // 25: granary.v1.CheckConnectorRequest.connector:type_name -> granary.v1.Connector
-	4,  // 26: granary.v1.CheckConnectorResponse.mismatches:type_name -> granary.v1.ConnectorItemFailure
-	2,  // 27: granary.v1.PreviewConnectorRequest.connector:type_name -> granary.v1.Connector
-	5,  // 28: granary.v1.ConnectorService.ListConnectorTypes:input_type -> granary.v1.ListConnectorTypesRequest
-	7,  // 29: granary.v1.ConnectorService.CreateConnector:input_type -> granary.v1.CreateConnectorRequest
-	9,  // 30: granary.v1.ConnectorService.GetConnector:input_type -> granary.v1.GetConnectorRequest
-	11, // 31: granary.v1.ConnectorService.ListConnectors:input_type -> granary.v1.ListConnectorsRequest
-	13, // 32: granary.v1.ConnectorService.UpdateConnector:input_type -> granary.v1.UpdateConnectorRequest
-	15, // 33: granary.v1.ConnectorService.DeleteConnector:input_type -> granary.v1.DeleteConnectorRequest
-	16, // 34: granary.v1.ConnectorService.RunConnector:input_type -> granary.v1.RunConnectorRequest
-	18, // 35: granary.v1.ConnectorService.ListConnectorRuns:input_type -> granary.v1.ListConnectorRunsRequest
-	20, // 36: granary.v1.ConnectorService.CheckConnector:input_type -> granary.v1.CheckConnectorRequest
-	22, // 37: granary.v1.ConnectorService.PreviewConnector:input_type -> granary.v1.PreviewConnectorRequest
-	6,  // 38: granary.v1.ConnectorService.ListConnectorTypes:output_type -> granary.v1.ListConnectorTypesResponse
-	8,  // 39: granary.v1.ConnectorService.CreateConnector:output_type -> granary.v1.CreateConnectorResponse
-	10, // 40: granary.v1.ConnectorService.GetConnector:output_type -> granary.v1.GetConnectorResponse
-	12, // 41: granary.v1.ConnectorService.ListConnectors:output_type -> granary.v1.ListConnectorsResponse
-	14, // 42: granary.v1.ConnectorService.UpdateConnector:output_type -> granary.v1.UpdateConnectorResponse
-	32, // 43: granary.v1.ConnectorService.DeleteConnector:output_type -> google.protobuf.Empty
-	17, // 44: granary.v1.ConnectorService.RunConnector:output_type -> granary.v1.RunConnectorResponse
-	19, // 45: granary.v1.ConnectorService.ListConnectorRuns:output_type -> granary.v1.ListConnectorRunsResponse
-	21, // 46: granary.v1.ConnectorService.CheckConnector:output_type -> granary.v1.CheckConnectorResponse
-	23, // 47: granary.v1.ConnectorService.PreviewConnector:output_type -> granary.v1.PreviewConnectorResponse
-	38, // [38:48] is the sub-list for method output_type
-	28, // [28:38] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	32, // 23: granary.v1.UpdateConnectorResponse.effect:type_name -> granary.v1.AccessEffect
+	3,  // 24: granary.v1.RunConnectorResponse.run:type_name -> granary.v1.ConnectorRun
+	3,  // 25: granary.v1.ListConnectorRunsResponse.runs:type_name -> granary.v1.ConnectorRun
+	2,  // 26: granary.v1.CheckConnectorRequest.connector:type_name -> granary.v1.Connector
+	4,  // 27: granary.v1.CheckConnectorResponse.mismatches:type_name -> granary.v1.ConnectorItemFailure
+	2,  // 28: granary.v1.PreviewConnectorRequest.connector:type_name -> granary.v1.Connector
+	5,  // 29: granary.v1.ConnectorService.ListConnectorTypes:input_type -> granary.v1.ListConnectorTypesRequest
+	7,  // 30: granary.v1.ConnectorService.CreateConnector:input_type -> granary.v1.CreateConnectorRequest
+	9,  // 31: granary.v1.ConnectorService.GetConnector:input_type -> granary.v1.GetConnectorRequest
+	11, // 32: granary.v1.ConnectorService.ListConnectors:input_type -> granary.v1.ListConnectorsRequest
+	13, // 33: granary.v1.ConnectorService.UpdateConnector:input_type -> granary.v1.UpdateConnectorRequest
+	15, // 34: granary.v1.ConnectorService.DeleteConnector:input_type -> granary.v1.DeleteConnectorRequest
+	16, // 35: granary.v1.ConnectorService.RunConnector:input_type -> granary.v1.RunConnectorRequest
+	18, // 36: granary.v1.ConnectorService.ListConnectorRuns:input_type -> granary.v1.ListConnectorRunsRequest
+	20, // 37: granary.v1.ConnectorService.CheckConnector:input_type -> granary.v1.CheckConnectorRequest
+	22, // 38: granary.v1.ConnectorService.PreviewConnector:input_type -> granary.v1.PreviewConnectorRequest
+	6,  // 39: granary.v1.ConnectorService.ListConnectorTypes:output_type -> granary.v1.ListConnectorTypesResponse
+	8,  // 40: granary.v1.ConnectorService.CreateConnector:output_type -> granary.v1.CreateConnectorResponse
+	10, // 41: granary.v1.ConnectorService.GetConnector:output_type -> granary.v1.GetConnectorResponse
+	12, // 42: granary.v1.ConnectorService.ListConnectors:output_type -> granary.v1.ListConnectorsResponse
+	14, // 43: granary.v1.ConnectorService.UpdateConnector:output_type -> granary.v1.UpdateConnectorResponse
+	33, // 44: granary.v1.ConnectorService.DeleteConnector:output_type -> google.protobuf.Empty
+	17, // 45: granary.v1.ConnectorService.RunConnector:output_type -> granary.v1.RunConnectorResponse
+	19, // 46: granary.v1.ConnectorService.ListConnectorRuns:output_type -> granary.v1.ListConnectorRunsResponse
+	21, // 47: granary.v1.ConnectorService.CheckConnector:output_type -> granary.v1.CheckConnectorResponse
+	23, // 48: granary.v1.ConnectorService.PreviewConnector:output_type -> granary.v1.PreviewConnectorResponse
+	39, // [39:49] is the sub-list for method output_type
+	29, // [29:39] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_connector_proto_init() }
@@ -2021,6 +2034,7 @@ func file_granary_v1_connector_proto_init() {
 	if File_granary_v1_connector_proto != nil {
 		return
 	}
+	file_granary_v1_access_effect_proto_init()
 	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()

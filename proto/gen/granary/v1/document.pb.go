@@ -3906,8 +3906,10 @@ func (x *UpdateDocumentRequest) GetAccessEdit() *AccessRuleEdit {
 }
 
 type UpdateDocumentResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Document      *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Document *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	// What the change of the access rule has done. Unset if the request has none.
+	Effect        *AccessEffect `protobuf:"bytes,10,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3945,6 +3947,13 @@ func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
 func (x *UpdateDocumentResponse) GetDocument() *Document {
 	if x != nil {
 		return x.Document
+	}
+	return nil
+}
+
+func (x *UpdateDocumentResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
 	}
 	return nil
 }
@@ -5254,7 +5263,7 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\x1a\x1dgranary/v1/verification.proto\"\xd2\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\x1a\x1dgranary/v1/verification.proto\"\xd2\x02\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
@@ -5602,9 +5611,11 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12#\n" +
 	"\brevision\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12;\n" +
 	"\vaccess_edit\x18\x05 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
-	"accessEdit\"J\n" +
+	"accessEdit\"|\n" +
 	"\x16UpdateDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc4\x01\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x120\n" +
+	"\x06effect\x18\n" +
+	" \x01(\v2\x18.granary.v1.AccessEffectR\x06effect\"\xc4\x01\n" +
 	"\x15DeleteDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
@@ -5890,20 +5901,21 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*UnknownKey)(nil),                    // 84: granary.v1.UnknownKey
 	(*fieldmaskpb.FieldMask)(nil),         // 85: google.protobuf.FieldMask
 	(*AccessRuleEdit)(nil),                // 86: granary.v1.AccessRuleEdit
-	(*Link)(nil),                          // 87: granary.v1.Link
-	(*Figure)(nil),                        // 88: granary.v1.Figure
-	(*TimeRange)(nil),                     // 89: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),          // 90: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),          // 91: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),               // 92: granary.v1.GetImageRequest
-	(*DeclareTableRequest)(nil),           // 93: granary.v1.DeclareTableRequest
-	(*ListTableDeclarationsRequest)(nil),  // 94: granary.v1.ListTableDeclarationsRequest
-	(*ImportRecordsResponse)(nil),         // 95: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                 // 96: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),         // 97: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),              // 98: granary.v1.GetImageResponse
-	(*DeclareTableResponse)(nil),          // 99: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsResponse)(nil), // 100: granary.v1.ListTableDeclarationsResponse
+	(*AccessEffect)(nil),                  // 87: granary.v1.AccessEffect
+	(*Link)(nil),                          // 88: granary.v1.Link
+	(*Figure)(nil),                        // 89: granary.v1.Figure
+	(*TimeRange)(nil),                     // 90: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 91: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 92: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 93: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 94: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 95: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 96: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 97: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 98: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 99: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 100: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 101: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	76,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5980,79 +5992,80 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	85,  // 71: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
 	86,  // 72: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
 	10,  // 73: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 74: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	2,   // 75: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
-	48,  // 76: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	4,   // 77: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	75,  // 78: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	10,  // 79: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	77,  // 80: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	10,  // 81: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	87,  // 82: granary.v1.Chunk.links:type_name -> granary.v1.Link
-	88,  // 83: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	89,  // 84: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	55,  // 85: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	5,   // 86: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	5,   // 87: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	6,   // 88: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 89: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 90: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 91: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 92: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 93: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	12,  // 94: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	16,  // 95: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	22,  // 96: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	25,  // 97: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	29,  // 98: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	90,  // 99: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	31,  // 100: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	37,  // 101: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	39,  // 102: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	41,  // 103: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	43,  // 104: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	45,  // 105: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	46,  // 106: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	49,  // 107: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	51,  // 108: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	27,  // 109: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	53,  // 110: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	56,  // 111: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	58,  // 112: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	91,  // 113: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	92,  // 114: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	60,  // 115: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	93,  // 116: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
-	94,  // 117: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
-	15,  // 118: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	18,  // 119: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	23,  // 120: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	26,  // 121: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	30,  // 122: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	95,  // 123: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	33,  // 124: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	38,  // 125: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	40,  // 126: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	42,  // 127: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	44,  // 128: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	96,  // 129: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	47,  // 130: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	50,  // 131: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	52,  // 132: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	28,  // 133: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	54,  // 134: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	57,  // 135: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	59,  // 136: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	97,  // 137: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	98,  // 138: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	61,  // 139: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	99,  // 140: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
-	100, // 141: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
-	118, // [118:142] is the sub-list for method output_type
-	94,  // [94:118] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	87,  // 74: granary.v1.UpdateDocumentResponse.effect:type_name -> granary.v1.AccessEffect
+	0,   // 75: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	2,   // 76: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
+	48,  // 77: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	4,   // 78: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	75,  // 79: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	10,  // 80: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	77,  // 81: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	10,  // 82: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	88,  // 83: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	89,  // 84: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	90,  // 85: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	55,  // 86: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	5,   // 87: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	5,   // 88: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	6,   // 89: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 90: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 91: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 92: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 93: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 94: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	12,  // 95: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	16,  // 96: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	22,  // 97: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	25,  // 98: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	29,  // 99: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	91,  // 100: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	31,  // 101: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	37,  // 102: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	39,  // 103: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	41,  // 104: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	43,  // 105: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	45,  // 106: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	46,  // 107: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	49,  // 108: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	51,  // 109: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	27,  // 110: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	53,  // 111: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	56,  // 112: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	58,  // 113: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	92,  // 114: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	93,  // 115: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	60,  // 116: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	94,  // 117: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	95,  // 118: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	15,  // 119: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	18,  // 120: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	23,  // 121: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	26,  // 122: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	30,  // 123: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	96,  // 124: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	33,  // 125: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	38,  // 126: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	40,  // 127: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	42,  // 128: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	44,  // 129: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	97,  // 130: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	47,  // 131: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	50,  // 132: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	52,  // 133: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	28,  // 134: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	54,  // 135: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	57,  // 136: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	59,  // 137: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	98,  // 138: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	99,  // 139: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	61,  // 140: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	100, // 141: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	101, // 142: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	119, // [119:143] is the sub-list for method output_type
+	95,  // [95:119] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -6060,6 +6073,7 @@ func file_granary_v1_document_proto_init() {
 	if File_granary_v1_document_proto != nil {
 		return
 	}
+	file_granary_v1_access_effect_proto_init()
 	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_browse_proto_init()
 	file_granary_v1_config_proto_init()

@@ -771,8 +771,10 @@ func (x *UpdateSiteRequest) GetAccessEdit() *AccessRuleEdit {
 }
 
 type UpdateSiteResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Site          *Site                  `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Site  *Site                  `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	// What the change of the access rule has done. Unset if the request has none.
+	Effect        *AccessEffect `protobuf:"bytes,10,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,6 +812,13 @@ func (*UpdateSiteResponse) Descriptor() ([]byte, []int) {
 func (x *UpdateSiteResponse) GetSite() *Site {
 	if x != nil {
 		return x.Site
+	}
+	return nil
+}
+
+func (x *UpdateSiteResponse) GetEffect() *AccessEffect {
+	if x != nil {
+		return x.Effect
 	}
 	return nil
 }
@@ -1247,7 +1256,7 @@ var File_granary_v1_site_proto protoreflect.FileDescriptor
 const file_granary_v1_site_proto_rawDesc = "" +
 	"\n" +
 	"\x15granary/v1/site.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf4\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf4\x04\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\aaddress\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\aaddress\x12(\n" +
@@ -1315,9 +1324,11 @@ const file_granary_v1_site_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12;\n" +
 	"\vaccess_edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
-	"accessEdit\":\n" +
+	"accessEdit\"l\n" +
 	"\x12UpdateSiteResponse\x12$\n" +
-	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"\xd8\x01\n" +
+	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\x120\n" +
+	"\x06effect\x18\n" +
+	" \x01(\v2\x18.granary.v1.AccessEffectR\x06effect\"\xd8\x01\n" +
 	"\x11DeleteSiteRequest\x12o\n" +
 	"\x04name\x18\x01 \x01(\tB[\xbaHXrV\x10\x01\x18\xa0\x012O^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/sites/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12)\n" +
 	"\x10delete_documents\x18\x02 \x01(\bR\x0fdeleteDocuments\x12'\n" +
@@ -1404,7 +1415,8 @@ var file_granary_v1_site_proto_goTypes = []any{
 	(*DocumentError)(nil),         // 22: granary.v1.DocumentError
 	(*fieldmaskpb.FieldMask)(nil), // 23: google.protobuf.FieldMask
 	(*AccessRuleEdit)(nil),        // 24: granary.v1.AccessRuleEdit
-	(*emptypb.Empty)(nil),         // 25: google.protobuf.Empty
+	(*AccessEffect)(nil),          // 25: granary.v1.AccessEffect
+	(*emptypb.Empty)(nil),         // 26: google.protobuf.Empty
 }
 var file_granary_v1_site_proto_depIdxs = []int32{
 	19, // 0: granary.v1.Site.interval:type_name -> google.protobuf.Duration
@@ -1426,29 +1438,30 @@ var file_granary_v1_site_proto_depIdxs = []int32{
 	23, // 16: granary.v1.UpdateSiteRequest.update_mask:type_name -> google.protobuf.FieldMask
 	24, // 17: granary.v1.UpdateSiteRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
 	0,  // 18: granary.v1.UpdateSiteResponse.site:type_name -> granary.v1.Site
-	1,  // 19: granary.v1.RunSiteResponse.run:type_name -> granary.v1.SiteRun
-	1,  // 20: granary.v1.ListSiteRunsResponse.runs:type_name -> granary.v1.SiteRun
-	3,  // 21: granary.v1.SiteService.CreateSite:input_type -> granary.v1.CreateSiteRequest
-	5,  // 22: granary.v1.SiteService.GetSite:input_type -> granary.v1.GetSiteRequest
-	7,  // 23: granary.v1.SiteService.ListSites:input_type -> granary.v1.ListSitesRequest
-	9,  // 24: granary.v1.SiteService.UpdateSite:input_type -> granary.v1.UpdateSiteRequest
-	11, // 25: granary.v1.SiteService.DeleteSite:input_type -> granary.v1.DeleteSiteRequest
-	12, // 26: granary.v1.SiteService.RunSite:input_type -> granary.v1.RunSiteRequest
-	14, // 27: granary.v1.SiteService.ListSiteRuns:input_type -> granary.v1.ListSiteRunsRequest
-	16, // 28: granary.v1.SiteService.PreviewSite:input_type -> granary.v1.PreviewSiteRequest
-	4,  // 29: granary.v1.SiteService.CreateSite:output_type -> granary.v1.CreateSiteResponse
-	6,  // 30: granary.v1.SiteService.GetSite:output_type -> granary.v1.GetSiteResponse
-	8,  // 31: granary.v1.SiteService.ListSites:output_type -> granary.v1.ListSitesResponse
-	10, // 32: granary.v1.SiteService.UpdateSite:output_type -> granary.v1.UpdateSiteResponse
-	25, // 33: granary.v1.SiteService.DeleteSite:output_type -> google.protobuf.Empty
-	13, // 34: granary.v1.SiteService.RunSite:output_type -> granary.v1.RunSiteResponse
-	15, // 35: granary.v1.SiteService.ListSiteRuns:output_type -> granary.v1.ListSiteRunsResponse
-	17, // 36: granary.v1.SiteService.PreviewSite:output_type -> granary.v1.PreviewSiteResponse
-	29, // [29:37] is the sub-list for method output_type
-	21, // [21:29] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	25, // 19: granary.v1.UpdateSiteResponse.effect:type_name -> granary.v1.AccessEffect
+	1,  // 20: granary.v1.RunSiteResponse.run:type_name -> granary.v1.SiteRun
+	1,  // 21: granary.v1.ListSiteRunsResponse.runs:type_name -> granary.v1.SiteRun
+	3,  // 22: granary.v1.SiteService.CreateSite:input_type -> granary.v1.CreateSiteRequest
+	5,  // 23: granary.v1.SiteService.GetSite:input_type -> granary.v1.GetSiteRequest
+	7,  // 24: granary.v1.SiteService.ListSites:input_type -> granary.v1.ListSitesRequest
+	9,  // 25: granary.v1.SiteService.UpdateSite:input_type -> granary.v1.UpdateSiteRequest
+	11, // 26: granary.v1.SiteService.DeleteSite:input_type -> granary.v1.DeleteSiteRequest
+	12, // 27: granary.v1.SiteService.RunSite:input_type -> granary.v1.RunSiteRequest
+	14, // 28: granary.v1.SiteService.ListSiteRuns:input_type -> granary.v1.ListSiteRunsRequest
+	16, // 29: granary.v1.SiteService.PreviewSite:input_type -> granary.v1.PreviewSiteRequest
+	4,  // 30: granary.v1.SiteService.CreateSite:output_type -> granary.v1.CreateSiteResponse
+	6,  // 31: granary.v1.SiteService.GetSite:output_type -> granary.v1.GetSiteResponse
+	8,  // 32: granary.v1.SiteService.ListSites:output_type -> granary.v1.ListSitesResponse
+	10, // 33: granary.v1.SiteService.UpdateSite:output_type -> granary.v1.UpdateSiteResponse
+	26, // 34: granary.v1.SiteService.DeleteSite:output_type -> google.protobuf.Empty
+	13, // 35: granary.v1.SiteService.RunSite:output_type -> granary.v1.RunSiteResponse
+	15, // 36: granary.v1.SiteService.ListSiteRuns:output_type -> granary.v1.ListSiteRunsResponse
+	17, // 37: granary.v1.SiteService.PreviewSite:output_type -> granary.v1.PreviewSiteResponse
+	30, // [30:38] is the sub-list for method output_type
+	22, // [22:30] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_site_proto_init() }
@@ -1456,6 +1469,7 @@ func file_granary_v1_site_proto_init() {
 	if File_granary_v1_site_proto != nil {
 		return
 	}
+	file_granary_v1_access_effect_proto_init()
 	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()

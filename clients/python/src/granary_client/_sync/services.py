@@ -236,6 +236,13 @@ class AccessRuleService:
         """
         return self._connection.call("granary.v1.AccessRuleService/SetFolderAccess", request, v1.SetFolderAccessResponse, timeout)
 
+    def preview_access_change(self, request: v1.PreviewAccessChangeRequest, *, timeout: float | None = None) -> v1.PreviewAccessChangeResponse:
+        """Returns the effect and the warnings that a change of a rule would have, and changes nothing. It
+        needs the role that the change needs, and fails as the change would. Errors:
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.AccessRuleService/PreviewAccessChange", request, v1.PreviewAccessChangeResponse, timeout)
+
     def explain_access(self, request: v1.ExplainAccessRequest, *, timeout: float | None = None) -> v1.ExplainAccessResponse:
         """Explains why a document's rule shows it to a user or hides it. The user also needs a role in
         the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).

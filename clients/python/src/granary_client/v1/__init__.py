@@ -6,7 +6,8 @@ from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateAp
 from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, IdentityProviderProblem, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest, BeginTestSignInRequest, BeginTestSignInResponse, FinishTestSignInRequest, FinishTestSignInResponse
 from .config import SearchMode, Fusion, ConfigLayer, VisionPages, AnswerLog, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
 from .replica import ReplicaState, Replica, ReplicaSet
-from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse, Folder, FolderRule, ListFoldersRequest, ListFoldersResponse, SetFolderAccessRequest, SetFolderAccessResponse
+from .access_effect import AccessEffect, FolderEffect, ReaderEffect, AccessExclusion, PublicKeyEffect
+from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, PreviewAccessChangeRequest, PreviewAccessChangeResponse, ExplainAccessRequest, ExplainAccessResponse, Folder, FolderRule, ListFoldersRequest, ListFoldersResponse, SetFolderAccessRequest, SetFolderAccessResponse
 from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .order import ListOrder
@@ -123,6 +124,11 @@ __all__ = [
     "ReplicaState",
     "Replica",
     "ReplicaSet",
+    "AccessEffect",
+    "FolderEffect",
+    "ReaderEffect",
+    "AccessExclusion",
+    "PublicKeyEffect",
     "AccessRule",
     "AllowList",
     "AccessRuleEdit",
@@ -134,6 +140,8 @@ __all__ = [
     "ListAccessRulesRequest",
     "ListAccessRulesResponse",
     "DeleteAccessRuleRequest",
+    "PreviewAccessChangeRequest",
+    "PreviewAccessChangeResponse",
     "ExplainAccessRequest",
     "ExplainAccessResponse",
     "Folder",

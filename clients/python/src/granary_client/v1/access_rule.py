@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from .._message import Message
+from .access_effect import AccessEffect
 
 
 class AccessRule(Message):
@@ -68,6 +69,8 @@ class SetAccessRuleResponse(Message):
     """The response of the method with this name."""
 
     rule: AccessRule | None = None
+    # What the change has done.
+    effect: AccessEffect | None = None
 
 
 class GetAccessRuleRequest(Message):
@@ -83,6 +86,10 @@ class GetAccessRuleResponse(Message):
     """The response of the method with this name."""
 
     rule: AccessRule | None = None
+    # Set if the rule combines that of a connector with a document's: the connector's.
+    connector_rule: AccessRule | None = None
+    # With connector_rule: the document's own rule. Unset if it has none.
+    own_rule: AccessRule | None = None
 
 
 class ListAccessRulesRequest(Message):
@@ -113,6 +120,35 @@ class DeleteAccessRuleRequest(Message):
     id: str = ""
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+
+
+class PreviewAccessChangeRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # The id of a document.
+    document_id: str | None = None
+    # The path of a folder: "/" for the whole knowledge base, and connector://{id} for a connector or a website.
+    folder: str | None = None
+    # The id of a named rule.
+    rule_id: str | None = None
+    # The new rule.
+    access: AccessRule | None = None
+    # Changes the rule instead of replacing it.
+    access_edit: AccessRuleEdit | None = None
+    # Removes the rule. A named rule can only be deleted if no document has it.
+    remove: bool | None = None
+    # For a folder: as in SetFolderAccessRequest.
+    unshare: bool = False
+
+
+class PreviewAccessChangeResponse(Message):
+    """The response of the method with this name."""
+
+    effect: AccessEffect | None = None
+    # The warnings that the change would give.
+    warnings: list[str] = []
 
 
 class ExplainAccessRequest(Message):
@@ -245,3 +281,5 @@ class SetFolderAccessResponse(Message):
 
     # The folder after the change, without its counts.
     folder: Folder | None = None
+    # What the change has done.
+    effect: AccessEffect | None = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import FieldMask, Message
+from .access_effect import AccessEffect
 from .access_rule import AccessRule, AccessRuleEdit
 from .document import DocumentError
 
@@ -207,6 +208,8 @@ class UpdateConnectorResponse(Message):
     """The response of the method with this name."""
 
     connector: Connector | None = None
+    # What the change of the access rule has done. Unset if the request has none.
+    effect: AccessEffect | None = None
 
 
 class DeleteConnectorRequest(Message):

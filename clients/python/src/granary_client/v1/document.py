@@ -6,6 +6,7 @@ import datetime
 
 from .._message import Enum, FieldMask, Message, Struct
 from .._hits import Identified
+from .access_effect import AccessEffect
 from .access_rule import AccessRule, AccessRuleEdit
 from .browse import UnknownKey
 from .config import ChunkingConfig
@@ -742,6 +743,8 @@ class UpdateDocumentResponse(Message):
     """The response of the method with this name."""
 
     document: Document | None = None
+    # What the change of the access rule has done. Unset if the request has none.
+    effect: AccessEffect | None = None
 
 
 class DeleteDocumentRequest(Message):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import FieldMask, Message
+from .access_effect import AccessEffect
 from .access_rule import AccessRule, AccessRuleEdit
 from .document import DocumentError
 
@@ -143,6 +144,8 @@ class UpdateSiteResponse(Message):
     """The response of the method with this name."""
 
     site: Site | None = None
+    # What the change of the access rule has done. Unset if the request has none.
+    effect: AccessEffect | None = None
 
 
 class DeleteSiteRequest(Message):

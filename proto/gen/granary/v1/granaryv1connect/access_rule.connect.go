@@ -43,6 +43,9 @@ const (
 	// AccessRuleServiceSetFolderAccessProcedure is the procedure name of the AccessRuleService's
 	// SetFolderAccess RPC.
 	AccessRuleServiceSetFolderAccessProcedure = "/granary.v1.AccessRuleService/SetFolderAccess"
+	// AccessRuleServicePreviewAccessChangeProcedure is the procedure name of the AccessRuleService's
+	// PreviewAccessChange RPC.
+	AccessRuleServicePreviewAccessChangeProcedure = "/granary.v1.AccessRuleService/PreviewAccessChange"
 	// AccessRuleServiceExplainAccessProcedure is the procedure name of the AccessRuleService's
 	// ExplainAccess RPC.
 	AccessRuleServiceExplainAccessProcedure = "/granary.v1.AccessRuleService/ExplainAccess"
@@ -97,6 +100,14 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	accessRuleServicePreviewAccessChangeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_access_rule_proto.Services().ByName("AccessRuleService").Methods().ByName("PreviewAccessChange"),
+			Procedure:        AccessRuleServicePreviewAccessChangeProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
 	accessRuleServiceExplainAccessSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -127,6 +138,10 @@ type AccessRuleServiceClient interface {
 	// the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
 	// the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error)
+	// Returns the effect and the warnings that a change of a rule would have, and changes nothing. It
+	// needs the role that the change needs, and fails as the change would. Errors:
+	// FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	PreviewAccessChange(context.Context, *v1.PreviewAccessChangeRequest) (*v1.PreviewAccessChangeResponse, error)
 	// Explains why a document's rule shows it to a user or hides it. The user also needs a role in
 	// the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error)
@@ -158,6 +173,10 @@ type AccessRuleServiceHandler interface {
 	// the call returns. Errors: INVALID_ARGUMENT if it would cover a document created from a file of
 	// the tenant; RESOURCE_EXHAUSTED (TOO_MANY); FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error)
+	// Returns the effect and the warnings that a change of a rule would have, and changes nothing. It
+	// needs the role that the change needs, and fails as the change would. Errors:
+	// FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	PreviewAccessChange(context.Context, *v1.PreviewAccessChangeRequest) (*v1.PreviewAccessChangeResponse, error)
 	// Explains why a document's rule shows it to a user or hides it. The user also needs a role in
 	// the knowledge base, which this method does not check. Errors: NOT_FOUND (DOCUMENT_NOT_FOUND).
 	ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error)
@@ -174,6 +193,7 @@ func RegisterAccessRuleServiceHandler(server *connect.Server, svc AccessRuleServ
 		connect.Method{Spec: accessRuleServiceDeleteAccessRuleSpec(), Handler: adapter.deleteAccessRule},
 		connect.Method{Spec: accessRuleServiceListFoldersSpec(), Handler: adapter.listFolders},
 		connect.Method{Spec: accessRuleServiceSetFolderAccessSpec(), Handler: adapter.setFolderAccess},
+		connect.Method{Spec: accessRuleServicePreviewAccessChangeSpec(), Handler: adapter.previewAccessChange},
 		connect.Method{Spec: accessRuleServiceExplainAccessSpec(), Handler: adapter.explainAccess},
 	)
 }
@@ -203,6 +223,10 @@ func (UnimplementedAccessRuleServiceHandler) ListFolders(context.Context, *v1.Li
 
 func (UnimplementedAccessRuleServiceHandler) SetFolderAccess(context.Context, *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessRuleService.SetFolderAccess is not implemented")
+}
+
+func (UnimplementedAccessRuleServiceHandler) PreviewAccessChange(context.Context, *v1.PreviewAccessChangeRequest) (*v1.PreviewAccessChangeResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessRuleService.PreviewAccessChange is not implemented")
 }
 
 func (UnimplementedAccessRuleServiceHandler) ExplainAccess(context.Context, *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error) {
@@ -256,6 +280,14 @@ func (c *accessRuleServiceClient) ListFolders(ctx context.Context, req *v1.ListF
 func (c *accessRuleServiceClient) SetFolderAccess(ctx context.Context, req *v1.SetFolderAccessRequest) (*v1.SetFolderAccessResponse, error) {
 	var res v1.SetFolderAccessResponse
 	if err := c.client.CallUnary(ctx, accessRuleServiceSetFolderAccessSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessRuleServiceClient) PreviewAccessChange(ctx context.Context, req *v1.PreviewAccessChangeRequest) (*v1.PreviewAccessChangeResponse, error) {
+	var res v1.PreviewAccessChangeResponse
+	if err := c.client.CallUnary(ctx, accessRuleServicePreviewAccessChangeSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -337,6 +369,18 @@ func (h accessRuleServiceHandler) setFolderAccess(ctx context.Context, _ connect
 		return err
 	}
 	res, err := h.svc.SetFolderAccess(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessRuleServiceHandler) previewAccessChange(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PreviewAccessChangeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PreviewAccessChange(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -6,13 +6,15 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { EmptySchema } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_empty } from "@bufbuild/protobuf/wkt";
+import type { AccessEffect } from "./access_effect_pb.js";
+import { file_granary_v1_access_effect } from "./access_effect_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/access_rule.proto.
  */
 export const file_granary_v1_access_rule: GenFile = /*@__PURE__*/
-  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJImAKDkFjY2Vzc1J1bGVFZGl0EhEKCWFkZF9hbGxvdxgBIAMoCRIUCgxyZW1vdmVfYWxsb3cYAiADKAkSEAoIYWRkX2RlbnkYAyADKAkSEwoLcmVtb3ZlX2RlbnkYBCADKAkiJwoHRW5kVXNlchIMCgR1c2VyGAEgASgJEg4KBmdyb3VwcxgCIAMoCSKSAQoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJEigKBGVkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0Ij0KFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIj0KFUdldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIlcKFkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiWQoXTGlzdEFjY2Vzc1J1bGVzUmVzcG9uc2USJQoFcnVsZXMYASADKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlEKF0RlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiTgoURXhwbGFpbkFjY2Vzc1JlcXVlc3QSEAoIZG9jdW1lbnQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciLzAQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEg8KB3Zpc2libGUYASABKAgSEwoLZXhwbGFuYXRpb24YAiABKAkSJAoEcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCgphbGxvd2VkX2J5GAQgAygLMhUuZ3JhbmFyeS52MS5BbGxvd0xpc3QSEQoJZGVuaWVkX2J5GAUgAygJEhIKCnByaW5jaXBhbHMYBiADKAkSDgoGZm9sZGVyGAcgASgJEiwKDGZvbGRlcl9ydWxlcxgIIAMoCzIWLmdyYW5hcnkudjEuRm9sZGVyUnVsZSKhAgoGRm9sZGVyEgwKBHBhdGgYASABKAkSDgoGcGFyZW50GAIgASgJEhYKDmRvY3VtZW50X2NvdW50GAMgASgDEh0KFWRpcmVjdF9kb2N1bWVudF9jb3VudBgEIAEoAxIWCg5vd25fcnVsZV9jb3VudBgFIAEoAxISCgpyZXN0cmljdGVkGAYgASgIEiYKBmFjY2VzcxgHIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCglpbmhlcml0ZWQYCCADKAsyFi5ncmFuYXJ5LnYxLkZvbGRlclJ1bGUSFQoNb3JpZ2luX3ByZWZpeBgJIAEoCRIXCg9rZWVwX3doZW5fbW92ZWQYCiABKAgSEwoLc2hhcmVkX3dpdGgYCyADKAkifgoKRm9sZGVyUnVsZRIOCgZmb2xkZXIYASABKAkSJgoGYWNjZXNzGAIgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEhcKD2tlZXBfd2hlbl9tb3ZlZBgDIAEoCBINCgVzaGFyZRgEIAEoAxIQCghmb2xsb3dlZBgFIAEoAyKKAQoSTGlzdEZvbGRlcnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg4KBmZvbGRlchgCIAEoCRIRCglyZWN1cnNpdmUYAyABKAgSEQoJcGFnZV9zaXplGAQgASgFEhIKCnBhZ2VfdG9rZW4YBSABKAkSEgoKcnVsZXNfb25seRgGIAEoCCJ3ChNMaXN0Rm9sZGVyc1Jlc3BvbnNlEiMKB2ZvbGRlcnMYASADKAsyEi5ncmFuYXJ5LnYxLkZvbGRlchIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSIgoGZm9sZGVyGAMgASgLMhIuZ3JhbmFyeS52MS5Gb2xkZXIioAIKFlNldEZvbGRlckFjY2Vzc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGZm9sZGVyGAIgASgJEigKBmFjY2VzcxgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZUgAEjEKC2FjY2Vzc19lZGl0GAQgASgLMhouZ3JhbmFyeS52MS5BY2Nlc3NSdWxlRWRpdEgAEhAKBnJlbW92ZRgFIAEoCEgAEhIKCnJlcXVlc3RfaWQYBiABKAkSDgoGY29waWVkGB4gASgIEhwKD2tlZXBfd2hlbl9tb3ZlZBgfIAEoCEgBiAEBEg8KB3Vuc2hhcmUYICABKAhCCAoGY2hhbmdlQhIKEF9rZWVwX3doZW5fbW92ZWQiPQoXU2V0Rm9sZGVyQWNjZXNzUmVzcG9uc2USIgoGZm9sZGVyGAEgASgLMhIuZ3JhbmFyeS52MS5Gb2xkZXIykQUKEUFjY2Vzc1J1bGVTZXJ2aWNlElkKDVNldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5TZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACAhJZCg1HZXRBY2Nlc3NSdWxlEiAuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0QWNjZXNzUnVsZVJlc3BvbnNlIgOQAgESXwoPTGlzdEFjY2Vzc1J1bGVzEiIuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXF1ZXN0GiMuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXNwb25zZSIDkAIBElQKEERlbGV0ZUFjY2Vzc1J1bGUSIy5ncmFuYXJ5LnYxLkRlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISUwoLTGlzdEZvbGRlcnMSHi5ncmFuYXJ5LnYxLkxpc3RGb2xkZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuTGlzdEZvbGRlcnNSZXNwb25zZSIDkAIBEl8KD1NldEZvbGRlckFjY2VzcxIiLmdyYW5hcnkudjEuU2V0Rm9sZGVyQWNjZXNzUmVxdWVzdBojLmdyYW5hcnkudjEuU2V0Rm9sZGVyQWNjZXNzUmVzcG9uc2UiA5ACAhJZCg1FeHBsYWluQWNjZXNzEiAuZ3JhbmFyeS52MS5FeHBsYWluQWNjZXNzUmVxdWVzdBohLmdyYW5hcnkudjEuRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty]);
+  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJImAKDkFjY2Vzc1J1bGVFZGl0EhEKCWFkZF9hbGxvdxgBIAMoCRIUCgxyZW1vdmVfYWxsb3cYAiADKAkSEAoIYWRkX2RlbnkYAyADKAkSEwoLcmVtb3ZlX2RlbnkYBCADKAkiJwoHRW5kVXNlchIMCgR1c2VyGAEgASgJEg4KBmdyb3VwcxgCIAMoCSKSAQoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJEigKBGVkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0ImcKFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEigKBmVmZmVjdBgKIAEoCzIYLmdyYW5hcnkudjEuQWNjZXNzRWZmZWN0IjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIpcBChVHZXRBY2Nlc3NSdWxlUmVzcG9uc2USJAoEcnVsZRgBIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIuCg5jb25uZWN0b3JfcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIoCghvd25fcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZSJXChZMaXN0QWNjZXNzUnVsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJIlkKF0xpc3RBY2Nlc3NSdWxlc1Jlc3BvbnNlEiUKBXJ1bGVzGAEgAygLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJRChdEZWxldGVBY2Nlc3NSdWxlUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIKCgJpZBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIoUCChpQcmV2aWV3QWNjZXNzQ2hhbmdlUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIVCgtkb2N1bWVudF9pZBgCIAEoCUgAEhAKBmZvbGRlchgDIAEoCUgAEhEKB3J1bGVfaWQYBCABKAlIABIoCgZhY2Nlc3MYBSABKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVIARIxCgthY2Nlc3NfZWRpdBgGIAEoCzIaLmdyYW5hcnkudjEuQWNjZXNzUnVsZUVkaXRIARIQCgZyZW1vdmUYByABKAhIARIPCgd1bnNoYXJlGAggASgIQgkKB3N1YmplY3RCCAoGY2hhbmdlIlkKG1ByZXZpZXdBY2Nlc3NDaGFuZ2VSZXNwb25zZRIoCgZlZmZlY3QYASABKAsyGC5ncmFuYXJ5LnYxLkFjY2Vzc0VmZmVjdBIQCgh3YXJuaW5ncxgCIAMoCSJOChRFeHBsYWluQWNjZXNzUmVxdWVzdBIQCghkb2N1bWVudBgBIAEoCRIkCgdhc191c2VyGAIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIvMBChVFeHBsYWluQWNjZXNzUmVzcG9uc2USDwoHdmlzaWJsZRgBIAEoCBITCgtleHBsYW5hdGlvbhgCIAEoCRIkCgRydWxlGAMgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEikKCmFsbG93ZWRfYnkYBCADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIRCglkZW5pZWRfYnkYBSADKAkSEgoKcHJpbmNpcGFscxgGIAMoCRIOCgZmb2xkZXIYByABKAkSLAoMZm9sZGVyX3J1bGVzGAggAygLMhYuZ3JhbmFyeS52MS5Gb2xkZXJSdWxlIqECCgZGb2xkZXISDAoEcGF0aBgBIAEoCRIOCgZwYXJlbnQYAiABKAkSFgoOZG9jdW1lbnRfY291bnQYAyABKAMSHQoVZGlyZWN0X2RvY3VtZW50X2NvdW50GAQgASgDEhYKDm93bl9ydWxlX2NvdW50GAUgASgDEhIKCnJlc3RyaWN0ZWQYBiABKAgSJgoGYWNjZXNzGAcgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEikKCWluaGVyaXRlZBgIIAMoCzIWLmdyYW5hcnkudjEuRm9sZGVyUnVsZRIVCg1vcmlnaW5fcHJlZml4GAkgASgJEhcKD2tlZXBfd2hlbl9tb3ZlZBgKIAEoCBITCgtzaGFyZWRfd2l0aBgLIAMoCSJ+CgpGb2xkZXJSdWxlEg4KBmZvbGRlchgBIAEoCRImCgZhY2Nlc3MYAiABKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPa2VlcF93aGVuX21vdmVkGAMgASgIEg0KBXNoYXJlGAQgASgDEhAKCGZvbGxvd2VkGAUgASgDIooBChJMaXN0Rm9sZGVyc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGZm9sZGVyGAIgASgJEhEKCXJlY3Vyc2l2ZRgDIAEoCBIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCRISCgpydWxlc19vbmx5GAYgASgIIncKE0xpc3RGb2xkZXJzUmVzcG9uc2USIwoHZm9sZGVycxgBIAMoCzISLmdyYW5hcnkudjEuRm9sZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIiCgZmb2xkZXIYAyABKAsyEi5ncmFuYXJ5LnYxLkZvbGRlciKgAgoWU2V0Rm9sZGVyQWNjZXNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIOCgZmb2xkZXIYAiABKAkSKAoGYWNjZXNzGAMgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlSAASMQoLYWNjZXNzX2VkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0SAASEAoGcmVtb3ZlGAUgASgISAASEgoKcmVxdWVzdF9pZBgGIAEoCRIOCgZjb3BpZWQYHiABKAgSHAoPa2VlcF93aGVuX21vdmVkGB8gASgISAGIAQESDwoHdW5zaGFyZRggIAEoCEIICgZjaGFuZ2VCEgoQX2tlZXBfd2hlbl9tb3ZlZCJnChdTZXRGb2xkZXJBY2Nlc3NSZXNwb25zZRIiCgZmb2xkZXIYASABKAsyEi5ncmFuYXJ5LnYxLkZvbGRlchIoCgZlZmZlY3QYCiABKAsyGC5ncmFuYXJ5LnYxLkFjY2Vzc0VmZmVjdDL+BQoRQWNjZXNzUnVsZVNlcnZpY2USWQoNU2V0QWNjZXNzUnVsZRIgLmdyYW5hcnkudjEuU2V0QWNjZXNzUnVsZVJlcXVlc3QaIS5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXNwb25zZSIDkAICElkKDUdldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLkdldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACARJfCg9MaXN0QWNjZXNzUnVsZXMSIi5ncmFuYXJ5LnYxLkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QaIy5ncmFuYXJ5LnYxLkxpc3RBY2Nlc3NSdWxlc1Jlc3BvbnNlIgOQAgESVAoQRGVsZXRlQWNjZXNzUnVsZRIjLmdyYW5hcnkudjEuRGVsZXRlQWNjZXNzUnVsZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJTCgtMaXN0Rm9sZGVycxIeLmdyYW5hcnkudjEuTGlzdEZvbGRlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5MaXN0Rm9sZGVyc1Jlc3BvbnNlIgOQAgESXwoPU2V0Rm9sZGVyQWNjZXNzEiIuZ3JhbmFyeS52MS5TZXRGb2xkZXJBY2Nlc3NSZXF1ZXN0GiMuZ3JhbmFyeS52MS5TZXRGb2xkZXJBY2Nlc3NSZXNwb25zZSIDkAICEmsKE1ByZXZpZXdBY2Nlc3NDaGFuZ2USJi5ncmFuYXJ5LnYxLlByZXZpZXdBY2Nlc3NDaGFuZ2VSZXF1ZXN0GicuZ3JhbmFyeS52MS5QcmV2aWV3QWNjZXNzQ2hhbmdlUmVzcG9uc2UiA5ACARJZCg1FeHBsYWluQWNjZXNzEiAuZ3JhbmFyeS52MS5FeHBsYWluQWNjZXNzUmVxdWVzdBohLmdyYW5hcnkudjEuRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_granary_v1_access_effect]);
 
 /**
  * Decides who may see a document. A caller must match every allow list, and must not match the deny
@@ -195,6 +197,13 @@ export type SetAccessRuleResponse = Message<"granary.v1.SetAccessRuleResponse"> 
    * @generated from field: granary.v1.AccessRule rule = 1;
    */
   rule?: AccessRule;
+
+  /**
+   * What the change has done.
+   *
+   * @generated from field: granary.v1.AccessEffect effect = 10;
+   */
+  effect?: AccessEffect;
 };
 
 /**
@@ -238,6 +247,20 @@ export type GetAccessRuleResponse = Message<"granary.v1.GetAccessRuleResponse"> 
    * @generated from field: granary.v1.AccessRule rule = 1;
    */
   rule?: AccessRule;
+
+  /**
+   * Set if the rule combines that of a connector with a document's: the connector's.
+   *
+   * @generated from field: granary.v1.AccessRule connector_rule = 2;
+   */
+  connectorRule?: AccessRule;
+
+  /**
+   * With connector_rule: the document's own rule. Unset if it has none.
+   *
+   * @generated from field: granary.v1.AccessRule own_rule = 3;
+   */
+  ownRule?: AccessRule;
 };
 
 /**
@@ -338,6 +361,114 @@ export const DeleteAccessRuleRequestSchema: GenMessage<DeleteAccessRuleRequest> 
   messageDesc(file_granary_v1_access_rule, 10);
 
 /**
+ * @generated from message granary.v1.PreviewAccessChangeRequest
+ */
+export type PreviewAccessChangeRequest = Message<"granary.v1.PreviewAccessChangeRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * @generated from oneof granary.v1.PreviewAccessChangeRequest.subject
+   */
+  subject: {
+    /**
+     * The id of a document.
+     *
+     * @generated from field: string document_id = 2;
+     */
+    value: string;
+    case: "documentId";
+  } | {
+    /**
+     * The path of a folder: "/" for the whole knowledge base, and connector://{id} for a connector or a website.
+     *
+     * @generated from field: string folder = 3;
+     */
+    value: string;
+    case: "folder";
+  } | {
+    /**
+     * The id of a named rule.
+     *
+     * @generated from field: string rule_id = 4;
+     */
+    value: string;
+    case: "ruleId";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * @generated from oneof granary.v1.PreviewAccessChangeRequest.change
+   */
+  change: {
+    /**
+     * The new rule.
+     *
+     * @generated from field: granary.v1.AccessRule access = 5;
+     */
+    value: AccessRule;
+    case: "access";
+  } | {
+    /**
+     * Changes the rule instead of replacing it.
+     *
+     * @generated from field: granary.v1.AccessRuleEdit access_edit = 6;
+     */
+    value: AccessRuleEdit;
+    case: "accessEdit";
+  } | {
+    /**
+     * Removes the rule. A named rule can only be deleted if no document has it.
+     *
+     * @generated from field: bool remove = 7;
+     */
+    value: boolean;
+    case: "remove";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * For a folder: as in SetFolderAccessRequest.
+   *
+   * @generated from field: bool unshare = 8;
+   */
+  unshare: boolean;
+};
+
+/**
+ * Describes the message granary.v1.PreviewAccessChangeRequest.
+ * Use `create(PreviewAccessChangeRequestSchema)` to create a new message.
+ */
+export const PreviewAccessChangeRequestSchema: GenMessage<PreviewAccessChangeRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 11);
+
+/**
+ * @generated from message granary.v1.PreviewAccessChangeResponse
+ */
+export type PreviewAccessChangeResponse = Message<"granary.v1.PreviewAccessChangeResponse"> & {
+  /**
+   * @generated from field: granary.v1.AccessEffect effect = 1;
+   */
+  effect?: AccessEffect;
+
+  /**
+   * The warnings that the change would give.
+   *
+   * @generated from field: repeated string warnings = 2;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message granary.v1.PreviewAccessChangeResponse.
+ * Use `create(PreviewAccessChangeResponseSchema)` to create a new message.
+ */
+export const PreviewAccessChangeResponseSchema: GenMessage<PreviewAccessChangeResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 12);
+
+/**
  * @generated from message granary.v1.ExplainAccessRequest
  */
 export type ExplainAccessRequest = Message<"granary.v1.ExplainAccessRequest"> & {
@@ -359,7 +490,7 @@ export type ExplainAccessRequest = Message<"granary.v1.ExplainAccessRequest"> & 
  * Use `create(ExplainAccessRequestSchema)` to create a new message.
  */
 export const ExplainAccessRequestSchema: GenMessage<ExplainAccessRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 11);
+  messageDesc(file_granary_v1_access_rule, 13);
 
 /**
  * @generated from message granary.v1.ExplainAccessResponse
@@ -427,7 +558,7 @@ export type ExplainAccessResponse = Message<"granary.v1.ExplainAccessResponse"> 
  * Use `create(ExplainAccessResponseSchema)` to create a new message.
  */
 export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 12);
+  messageDesc(file_granary_v1_access_rule, 14);
 
 /**
  * A folder of documents. It exists while it has a document or a rule.
@@ -519,7 +650,7 @@ export type Folder = Message<"granary.v1.Folder"> & {
  * Use `create(FolderSchema)` to create a new message.
  */
 export const FolderSchema: GenMessage<Folder> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 13);
+  messageDesc(file_granary_v1_access_rule, 15);
 
 /**
  * The access rule of a folder.
@@ -568,7 +699,7 @@ export type FolderRule = Message<"granary.v1.FolderRule"> & {
  * Use `create(FolderRuleSchema)` to create a new message.
  */
 export const FolderRuleSchema: GenMessage<FolderRule> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 14);
+  messageDesc(file_granary_v1_access_rule, 16);
 
 /**
  * @generated from message granary.v1.ListFoldersRequest
@@ -622,7 +753,7 @@ export type ListFoldersRequest = Message<"granary.v1.ListFoldersRequest"> & {
  * Use `create(ListFoldersRequestSchema)` to create a new message.
  */
 export const ListFoldersRequestSchema: GenMessage<ListFoldersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 15);
+  messageDesc(file_granary_v1_access_rule, 17);
 
 /**
  * @generated from message granary.v1.ListFoldersResponse
@@ -653,7 +784,7 @@ export type ListFoldersResponse = Message<"granary.v1.ListFoldersResponse"> & {
  * Use `create(ListFoldersResponseSchema)` to create a new message.
  */
 export const ListFoldersResponseSchema: GenMessage<ListFoldersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 16);
+  messageDesc(file_granary_v1_access_rule, 18);
 
 /**
  * @generated from message granary.v1.SetFolderAccessRequest
@@ -742,7 +873,7 @@ export type SetFolderAccessRequest = Message<"granary.v1.SetFolderAccessRequest"
  * Use `create(SetFolderAccessRequestSchema)` to create a new message.
  */
 export const SetFolderAccessRequestSchema: GenMessage<SetFolderAccessRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 17);
+  messageDesc(file_granary_v1_access_rule, 19);
 
 /**
  * @generated from message granary.v1.SetFolderAccessResponse
@@ -754,6 +885,13 @@ export type SetFolderAccessResponse = Message<"granary.v1.SetFolderAccessRespons
    * @generated from field: granary.v1.Folder folder = 1;
    */
   folder?: Folder;
+
+  /**
+   * What the change has done.
+   *
+   * @generated from field: granary.v1.AccessEffect effect = 10;
+   */
+  effect?: AccessEffect;
 };
 
 /**
@@ -761,7 +899,7 @@ export type SetFolderAccessResponse = Message<"granary.v1.SetFolderAccessRespons
  * Use `create(SetFolderAccessResponseSchema)` to create a new message.
  */
 export const SetFolderAccessResponseSchema: GenMessage<SetFolderAccessResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 18);
+  messageDesc(file_granary_v1_access_rule, 20);
 
 /**
  * Manages document-level permissions: the named access rules of a knowledge base, and the rules of
@@ -835,6 +973,18 @@ export const AccessRuleService: GenService<{
     methodKind: "unary";
     input: typeof SetFolderAccessRequestSchema;
     output: typeof SetFolderAccessResponseSchema;
+  },
+  /**
+   * Returns the effect and the warnings that a change of a rule would have, and changes nothing. It
+   * needs the role that the change needs, and fails as the change would. Errors:
+   * FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.AccessRuleService.PreviewAccessChange
+   */
+  previewAccessChange: {
+    methodKind: "unary";
+    input: typeof PreviewAccessChangeRequestSchema;
+    output: typeof PreviewAccessChangeResponseSchema;
   },
   /**
    * Explains why a document's rule shows it to a user or hides it. The user also needs a role in
