@@ -1,6 +1,6 @@
 import type { Page } from "@playwright/test";
 import { type Caller, checkAppearance, expect, test } from "./harness";
-import { agreeToWidening, button, confirm } from "./harness/controls";
+import { agreeToWidening, button, checkPerson, confirm, shareWith } from "./harness/controls";
 import { drop, dropOn, write } from "./harness/files";
 import { saveForManual } from "./harness/manual";
 
@@ -24,7 +24,7 @@ async function createRestrictedFolder(page: Page): Promise<void> {
   await confirm(page, "Create");
 
   await button(page, "Restrict folder").click();
-  await page.getByLabel("Allow").fill("group:hr");
+  await shareWith(page, "hr");
   await confirm(page, "Save");
   await expect(page.getByText("Readers: group:hr")).toBeVisible();
 }
@@ -145,10 +145,10 @@ test("M7: a month of changes in a restricted folder shows an outsider nothing @l
 
     await page.getByRole("tab", { name: "details" }).click();
     await expect(page.getByRole("tabpanel")).toContainText(/payroll.*user:intern/);
-    await page.getByLabel("Check a user").fill("bob");
-    await button(page, "Check").click();
-    await expect(page.locator("form [aria-live]")).toContainText(/folder "?hr/);
     await checkAppearance(page, "document-in-folder");
+    await button(page, "Change access").click();
+    await expect(await checkPerson(page, "bob")).toContainText(/folder "?hr/);
+    await button(dialog, "Cancel").click();
   });
 
   await test.step("decline to widen access", async () => {
@@ -157,7 +157,7 @@ test("M7: a month of changes in a restricted folder shows an outsider nothing @l
     await checkAppearance(page, "document-move");
 
     await open(`${address}?folder=hr&dialog=folder-access`);
-    await page.getByLabel("Allow").clear();
+    await page.getByLabel("Access of everyone else").selectOption("open");
     await button(page, "Save").click();
     await expect(dialog.getByRole("alert")).toContainText("would widen access");
     expect(await found(admin)).toEqual([7, 0]);
@@ -179,7 +179,7 @@ test("M7: a month of changes in a restricted folder shows an outsider nothing @l
     agreeToWidening(page);
     await link(page, "hr").click();
     await button(page, "Change readers").click();
-    await page.getByLabel("Allow").clear();
+    await page.getByLabel("Access of everyone else").selectOption("open");
     await confirm(page, "Save");
     expect(await found(admin)).toEqual([6, 6]);
   });

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { Caller, checkAppearance, expect, root, Server, test } from "./harness";
-import { agreeToWidening, button, confirm, rows } from "./harness/controls";
+import { agreeToWidening, button, confirm, rows, shareWith, showAdvanced } from "./harness/controls";
 
 interface TypedRule {
   name: string;
@@ -44,6 +44,9 @@ async function checkRules(page: Page, admin: Caller, opener: string): Promise<vo
   for (const { name, id = "", allow = [], deny = [], ambiguous } of rules) {
     await page.reload();
     await button(page, opener).click();
+    if (opener === "Change access") {
+      await showAdvanced(page);
+    }
     await dialog.getByLabel("Allow").fill(allow.map((list) => list.join(", ")).join("\nand one of: "));
     await dialog.getByLabel("Deny").fill(deny.join(", "));
     await dialog.getByLabel("Named rule").fill(id);
@@ -178,8 +181,9 @@ test("M7: the console asks before it widens access, and edits single principals"
   await admin.call("DocumentService/UpdateDocument", { document, updateMask: "access" });
 
   await open("/kbs/hr/documents/pay.md?tab=details");
-  await button(page, "Add or remove").click();
-  await page.getByRole("textbox", { name: "User or group" }).fill(`user:${admitted.user}`);
+  await button(page, "Change access").click();
+  await shareWith(page, admitted.user);
+  await page.getByLabel(`Access of ${admitted.user}`).selectOption("Blocked");
   await checkAppearance(page, "rule-edit");
   await confirm(page, "Save");
   expect([await finds(admin, admitted), await finds(admin, excluded)]).toEqual([false, false]);
@@ -187,7 +191,7 @@ test("M7: the console asks before it widens access, and edits single principals"
   await page.reload();
   await button(page, "Change access").click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByLabel("Allow").clear();
+  await dialog.getByLabel("Access of everyone else").selectOption("open");
   await button(dialog, "Save").click();
   await expect(dialog.getByRole("alert")).toContainText("would widen access");
   expect(await finds(admin, excluded)).toBe(false);

@@ -1,6 +1,6 @@
 import type { Page } from "@playwright/test";
 import { checkAppearance, expect, test } from "./harness";
-import { button, confirm, rows } from "./harness/controls";
+import { button, confirm, rows, shareWith } from "./harness/controls";
 import { saveForManual } from "./harness/manual";
 import { cite, Model } from "./harness/model";
 import { buildPdf } from "./harness/pdf";
@@ -70,9 +70,8 @@ test("M6: an admin gets from an empty server to a colleague's cited answer @manu
         await upload(page, "board.md", Buffer.from(`# Board travel\n\n${restricted}`));
 
         await page.getByRole("link", { name: "board.md" }).click();
-        await page.getByRole("tab", { name: "details" }).click();
-        await button(page, "Change access").click();
-        await page.getByLabel("Allow").fill("group:board");
+        await button(page, "Share").click();
+        await shareWith(page, "board");
         await confirm(page, "Save");
       });
 

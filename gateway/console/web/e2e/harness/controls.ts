@@ -19,3 +19,22 @@ export async function confirm(page: Page, action: string): Promise<void> {
 export function agreeToWidening(page: Page): void {
   page.on("dialog", (question) => question.accept());
 }
+
+/** Adds a person or a group to the open sharing dialog, by the first match of a text. */
+export async function shareWith(page: Page, text: string): Promise<void> {
+  await page.getByRole("combobox", { name: "Add people or groups" }).fill(text);
+  await page.getByRole("option", { name: text }).first().click();
+}
+
+/** Opens the part of the sharing dialog in which a rule is typed with IDs. */
+export async function showAdvanced(page: Page): Promise<void> {
+  await page.getByRole("dialog").getByText("Advanced", { exact: true }).click();
+}
+
+/** Checks in the open sharing dialog what a person can read, and returns the result. */
+export async function checkPerson(page: Page, text: string): Promise<Locator> {
+  await page.getByText("Check what a person can read").click();
+  await page.getByRole("combobox", { name: "Person" }).fill(text);
+  await page.getByRole("option", { name: text }).first().click();
+  return page.getByRole("status", { name: "Result of the check" });
+}

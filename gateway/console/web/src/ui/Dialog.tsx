@@ -9,6 +9,7 @@ interface Props {
   /** Marks the action as irreversible. */
   danger?: boolean;
   disabled?: boolean;
+  size?: "lg";
   /** The result of useCallMutation or useMutation. */
   change: { isPending: boolean; error: unknown };
   onSubmit(form: FormData): void;
@@ -17,11 +18,12 @@ interface Props {
 }
 
 /** A modal form or confirmation. It is open while it is mounted. */
-export function Dialog({ title, action, danger, disabled, change, onSubmit, onClose, children }: Props): ReactNode {
+export function Dialog(props: Props): ReactNode {
+  const { title, action, danger, disabled, size, change, onSubmit, onClose, children } = props;
   const [opener] = useState(document.activeElement as HTMLElement | null);
   useEffect(() => () => opener?.focus(), [opener]);
   return (
-    <Modal opened title={<b className="written">{title}</b>} onClose={onClose}>
+    <Modal opened size={size} title={<b className="written">{title}</b>} onClose={onClose}>
       <form
         onSubmit={(event) => {
           event.preventDefault();

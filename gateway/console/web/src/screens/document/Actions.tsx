@@ -9,6 +9,7 @@ import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { isPendingState } from "../documents/filter";
 import { isUploadedFile } from "../documents/placement/namesakes";
+import { ShareDocument } from "../sharing/subjects";
 import { DeleteDialog } from "./DeleteDialog";
 import { MoveDialog } from "./MoveDialog";
 import { ReplaceDialog } from "./ReplaceDialog";
@@ -30,6 +31,7 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
   const mayChangeFile = mayEdit && isUploadedFile(document);
   return (
     <>
+      {mayEdit && <Button onClick={() => change({ dialog: "access" })}>Share</Button>}
       {document.sha256 && (
         <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
           Download
@@ -56,6 +58,9 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
         </Button>
       )}
       <ErrorAlert error={download.error ?? turn.error} />
+      {mayEdit && address.get("dialog") === "access" && (
+        <ShareDocument kb={kb} document={document} isAdmin={mayManage} />
+      )}
       {mayChangeFile && address.get("dialog") === "replace" && <ReplaceDialog kb={kb} document={document} />}
       {mayChangeFile && address.get("dialog") === "move" && <MoveDialog kb={kb} document={document} />}
       {mayEdit && address.get("dialog") === "delete" && (

@@ -7,8 +7,8 @@ import { Pager } from "../../../ui/DataTable";
 import { count } from "../../../ui/format";
 import { useDialog } from "../../../ui/forms";
 import { Restricted } from "../../../ui/Restricted";
-import { isNamedRule } from "../../../ui/RuleFields";
-import { FolderAccessDialog, FolderReaderDialog, NewFolderDialog } from "./dialogs";
+import { ShareFolder } from "../../sharing/subjects";
+import { NewFolderDialog } from "./dialogs";
 import { FolderLink } from "./FolderLink";
 import { acceptsFiles, type Listing } from "./listing";
 import { relativePath, topLevel, trailOf } from "./paths";
@@ -88,19 +88,13 @@ function FolderActions({ kb, base, folder }: { kb: string; base: KnowledgeBase; 
           New folder
         </Button>
       )}
-      {isAdmin && folder.access && !isNamedRule(folder.access.id) && (
-        <Button variant="default" size="xs" onClick={() => open("folder-reader")}>
-          Add or remove a reader
-        </Button>
-      )}
       {isAdmin && (
         <Button variant="default" size="xs" onClick={() => open("folder-access")}>
           {folder.access ? "Change readers" : restrict}
         </Button>
       )}
       {mayAdd && dialog === "new-folder" && <NewFolderDialog kb={kb} folder={folder} />}
-      {isAdmin && dialog === "folder-reader" && <FolderReaderDialog kb={kb} folder={folder} />}
-      {isAdmin && dialog === "folder-access" && <FolderAccessDialog key={folder.access?.id} kb={kb} folder={folder} />}
+      {isAdmin && dialog === "folder-access" && <ShareFolder key={folder.path} kb={kb} folder={folder} />}
     </Group>
   );
 }
