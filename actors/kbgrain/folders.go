@@ -138,7 +138,7 @@ func describeUnprotectedFolders(b *base, m *nodev1.KnowledgeBaseCall, events []k
 	}
 
 	var folders []string
-	b.asCaller(m, func() { folders = b.kb.Access.UnprotectedFolders(events) })
+	b.asCaller(m, func() { folders = b.kb.Folders.Unprotected(events) })
 	for _, folder := range folders[:min(len(folders), wire.MaxNamed)] {
 		warnings = append(warnings, kb.UnprotectedFolderWarning(b.kb.ID(), folder))
 	}

@@ -38,7 +38,7 @@ func (s *tenantSettings) newTarget(request *retrieval.Request) retrieval.Target 
 		Config:        s.effective(request.Override),
 		ConfigVersion: s.kb.ConfigVersion(),
 		TenantVersion: s.version(),
-		HasAnswers:    s.kb.HasVerifiedAnswers(),
+		HasAnswers:    s.kb.Verified.Any(),
 		IsReplicated:  s.replicaCount() > 0,
 		Filled:        storeio.FilledBy(&s.kb.Generations, request.Generation()),
 		Began:         time.Now(),

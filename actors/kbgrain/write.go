@@ -99,6 +99,7 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 		d, err = g.decideAsCaller(m, decide)
 	}
 	if err == nil {
+		d.events = append(g.kb.Folders.KeepRules(d.events), d.events...)
 		err = reviewWidening(&g.base, m, &d)
 	}
 

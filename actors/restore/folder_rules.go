@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 
@@ -22,14 +23,30 @@ func (c *ruleComparison) compareFolder(now kb.FolderRule) *lostReaders {
 	return c.compare(c.restoredPolicy.FolderRule(now.Folder), now.Access)
 }
 
+// isUnshared reports whether a folder no longer shares its rule as in the backup, so that it is narrowed by itself.
+func (c *ruleComparison) isUnshared(now kb.FolderRule) bool {
+	return c.restoredPolicy.Folder(now.Folder).Share != now.Share
+}
+
 // keepFolderRules narrows the folders of the copy as in the present knowledge base.
 func (c *copier) keepFolderRules(rules *ruleComparison) error {
 	for _, now := range rules.newerPolicy.FolderRules() {
 		rule := c.chooseRule(folderName(c.from.ID, now.Folder)+accessSuffix, rules.compareFolder(now))
-		if rule == nil {
+		folder := c.state.Access.Policy().Folder(now.Folder)
+		isNewlyKept := now.KeepWhenMoved && !folder.KeepWhenMoved && folder.Access != nil
+		if rule == nil && !isNewlyKept {
 			continue
 		}
-		if err := c.add(c.origin(), &kb.FolderRuleSet{Folder: now.Folder, Access: rule}); err != nil {
+
+		if folder.Access == nil {
+			folder.Followed = now.Followed
+		}
+		if rules.isUnshared(now) {
+			folder.Share = 0
+		}
+		folder.Access = cmp.Or(rule, folder.Access)
+		folder.KeepWhenMoved = folder.KeepWhenMoved || now.KeepWhenMoved
+		if err := c.add(c.origin(), new(kb.FolderRuleSet(folder))); err != nil {
 			return err
 		}
 	}
@@ -69,8 +86,12 @@ func (r replayer) replayFolderRules(ctx context.Context, rules *ruleComparison) 
 		setRule := func(_ string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {
 			lists := wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny})
 			set := &granaryv1.SetFolderAccessRequest{
-				Folder: now.Folder,
-				Change: &granaryv1.SetFolderAccessRequest_Access{Access: lists},
+				Folder:  now.Folder,
+				Change:  &granaryv1.SetFolderAccessRequest_Access{Access: lists},
+				Unshare: rules.isUnshared(now),
+			}
+			if now.KeepWhenMoved {
+				set.KeepWhenMoved = new(true)
 			}
 			return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetFolderAccess{SetFolderAccess: set}}
 		}

@@ -92,7 +92,10 @@ func (c *ruleComparison) compareDocument(d *kb.Document) *lostReaders {
 		version = d.Live.Version
 	}
 
-	// Folders are compared by themselves. That leaves the rules of those that the document has moved to since.
+	// The sources of a verified answer are compared by themselves.
+	d, now = d.ApartFromSources(d), now.ApartFromSources(d)
+
+	// So are folders. That leaves the rules of those that the document has moved to since.
 	if len(now.FolderRules()) > 0 {
 		now = now.Outside(c.newerPolicy.Covering(c.restored.Documents.FolderOf(d)))
 	}

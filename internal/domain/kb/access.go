@@ -64,9 +64,7 @@ type accessState struct {
 
 	hasQualified bool // a rule may name a period of an address, which an import can bring from another tenant
 
-	// Caches, which may be nil.
-	bindings map[binding]*AccessRule
-	siblings siblingIndex
+	bindings map[binding]*AccessRule // a cache, which may be nil
 }
 
 // stageCounts counts documents by pending stage. The first entry is not maintained.
@@ -139,7 +137,6 @@ func (ac *Access) assign(d *Document, rule *AccessRule) {
 func (ac *Access) account(old, now *Document) {
 	ac.count(now, 1) // first, so that a rule that stays in use is not dropped
 	ac.count(old, -1)
-	ac.accountSiblings(old, now)
 	if old != nil && now != nil && old.Access() != now.Access() {
 		ac.state.policy.Revision = ac.owner.revision + 1 // of the event being applied
 	}

@@ -213,7 +213,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	a.Events = append(imported, a.Events...)
 
 	if r.Verification != nil {
-		return k.verify(r, a)
+		return k.Verified.verify(r, a, k.Importing())
 	}
 	return a, nil
 }

@@ -98,7 +98,7 @@ type dryRun struct {
 type dryRunStep struct{ before, after *Document }
 
 func (k *KB) beginDryRun() *dryRun {
-	k.verified.isDryRun = true
+	k.Verified.isDryRun = true
 	return &dryRun{
 		k:        k,
 		revision: k.revision,
@@ -153,7 +153,7 @@ func (t *dryRun) rollBack() {
 	}
 	t.k.revision, t.k.Versions.retention, t.k.changed = t.revision, t.versions, t.changed
 	t.k.initialLoad = t.load
-	t.k.verified.isDryRun = false
+	t.k.Verified.isDryRun = false
 	if t.k.Access.state != nil {
 		t.k.Access.state.policy, t.k.Access.state.lastChange = t.policy, ruleChange{}
 	}

@@ -296,7 +296,8 @@ func (k *KB) put(old, now *Document) {
 	}
 	k.Versions.account(old, now)
 	k.Access.account(old, now)
-	k.verified.account(old, now)
+	k.Folders.accountSiblings(old, now)
+	k.Verified.account(old, now)
 }
 
 // applyVersionsExpired visits only the documents that have previous versions.

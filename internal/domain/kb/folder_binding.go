@@ -162,7 +162,7 @@ func (f *Folders) applyRule(seq int64, e *FolderRuleSet) {
 // of them: packed documents get their rule by group.
 func (f *Folders) bindAll(changed ...string) {
 	a, table := f.access.state, &f.docs.table
-	a.bindings, a.siblings = nil, nil
+	a.bindings, f.siblings = nil, nil
 
 	view := table.share()
 	b := binder{access: f.access}

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"maps"
 	"slices"
 
 	"granary.dev/granary/internal/domain/apierror"
@@ -114,4 +115,44 @@ func (ac *Access) keepFolderRules(rule *AccessRule, d *Document, r AddRequest) *
 		rule = policy.intersect(rule, lost.Access)
 	}
 	return rule
+}
+
+// KeepRules returns the events that must precede others, so that moved documents keep the rules of the folders which
+// ask for that. A request that gives a document another rule has said who may read it. The events must not be applied
+// yet.
+func (f *Folders) KeepRules(events []Event) (kept []Event) {
+	policy := f.access.Policy()
+	if !slices.ContainsFunc(policy.folders, func(r FolderRule) bool { return r.KeepWhenMoved }) {
+		return nil
+	}
+
+	moved, changes := f.access.foldersAfter(events), changesOf(events)
+	var ofMembers []Event // they come last, so that they do not count as different from their archive
+	for _, id := range slices.Sorted(maps.Keys(moved)) {
+		d := f.docs.get(id)
+		if d.State == StateDeleting || changes[id].access != nil || changes[d.Archive()].access != nil {
+			continue
+		}
+
+		rule := d.access
+		for _, lost := range lostRules(d.FolderRules(), moved[id]) {
+			if lost.KeepWhenMoved {
+				rule = policy.intersect(rule, lost.Access)
+			}
+		}
+		if rule.id() == d.Rule {
+			continue
+		}
+
+		// A new rule releases those that guard the searchable text of a failed version. See [Access.applyChanged].
+		if !d.State.Pending() {
+			rule = policy.intersectAll(rule, guardRules(d.guards().all(), isCurrentGuard))
+		}
+		if e := (&DocumentAccessChanged{ID: id, Access: rule}); d.Archive() == "" {
+			kept = append(kept, e)
+		} else {
+			ofMembers = append(ofMembers, e)
+		}
+	}
+	return append(kept, ofMembers...)
 }

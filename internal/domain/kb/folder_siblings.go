@@ -19,9 +19,13 @@ type siblings struct {
 	byRule map[*AccessRule]int // by [Document.Access]
 }
 
-// isSibling is false for members, which move without an event of their own, and for what is no file. It accepts nil.
+// isSibling is false for members, which move without an event of their own, for verified answers, whose readers follow
+// from their sources, and for what is no file. It accepts nil.
 func (d *Document) isSibling() bool {
-	return d != nil && d.State != StateDeleting && d.Archive() == "" && d.directory() != directory{}
+	if d == nil || d.State == StateDeleting {
+		return false
+	}
+	return d.Archive() == "" && d.Verification == nil && d.directory() != directory{}
 }
 
 func (index siblingIndex) count(folder string, d *Document, by int) {
@@ -42,8 +46,8 @@ func (index siblingIndex) count(folder string, d *Document, by int) {
 }
 
 // accountSiblings updates the index, if there is one, after old changed to now.
-func (ac *Access) accountSiblings(old, now *Document) {
-	if ac.state == nil || ac.state.siblings == nil {
+func (f *Folders) accountSiblings(old, now *Document) {
+	if f.siblings == nil {
 		return
 	}
 	if old.isSibling() && now.isSibling() && old.Access() == now.Access() && old.directory() == now.directory() {
@@ -51,52 +55,59 @@ func (ac *Access) accountSiblings(old, now *Document) {
 	}
 
 	if old.isSibling() {
-		ac.state.siblings.count(ac.docs.FolderOf(old), old, -1)
+		f.siblings.count(f.docs.FolderOf(old), old, -1)
 	}
 	if now.isSibling() {
-		ac.state.siblings.count(ac.docs.FolderOf(now), now, 1)
+		f.siblings.count(f.docs.FolderOf(now), now, 1)
 	}
 }
 
-func (ac *Access) siblingsIn(folder string) *siblings {
-	if ac.state.siblings == nil {
-		ac.state.siblings = make(siblingIndex)
-		for folder, d := range ac.docs.table.borrow().scanFolders {
+func (f *Folders) siblingsIn(folder string) *siblings {
+	if f.siblings == nil {
+		f.siblings = make(siblingIndex)
+		for folder, d := range f.docs.table.borrow().scanFolders {
 			if d.isSibling() {
-				ac.state.siblings.count(folder, d, 1)
+				f.siblings.count(folder, d, 1)
 			}
 		}
 	}
-	return ac.state.siblings[folder]
+	return f.siblings[folder]
 }
 
-// UnprotectedFolders returns the folders that probably need a rule, because the events bring an unrestricted file among
+// Unprotected returns the folders that probably need a rule, because the events bring an unrestricted file among
 // restricted ones. Only documents that the current reader sees count. The events must not be applied yet.
-func (ac *Access) UnprotectedFolders(events []Event) (folders []string) {
-	if !ac.InUse() {
+func (f *Folders) Unprotected(events []Event) (folders []string) {
+	if !f.access.InUse() {
 		return nil
+	}
+
+	isAnswer := make(map[string]bool)
+	for _, e := range events {
+		if e, ok := e.(*DocumentVerified); ok {
+			isAnswer[e.ID] = true
+		}
 	}
 
 	changes, judged := changesOf(events), make(map[string]string)
 	for _, e := range events {
-		old, placed := ac.docs.placedBy(e)
-		if !placed.isSibling() || old.Access() != nil || changes[placed.ID].setsRule() {
+		old, placed := f.docs.placedBy(e)
+		if !placed.isSibling() || isAnswer[placed.ID] || old.Access() != nil || changes[placed.ID].setsRule() {
 			continue
 		}
-		folder := ac.docs.FolderOf(placed)
-		if old != nil && ac.docs.FolderOf(old) == folder || len(ac.Policy().Covering(folder)) > 0 {
+		folder := f.docs.FolderOf(placed)
+		if old != nil && f.docs.FolderOf(old) == folder || len(f.access.Policy().Covering(folder)) > 0 {
 			continue
 		}
 
 		if _, isJudged := judged[folder]; !isJudged {
-			judged[folder] = ac.mostlyRestricted(folder)
-			if judged[folder] == "" && ac.resemblesRestrictedFolder(folder) {
+			judged[folder] = f.mostlyRestricted(folder)
+			if judged[folder] == "" && f.resemblesRestrictedFolder(folder) {
 				judged[folder] = folder
 			}
 		}
 		if judged[folder] != "" {
 			folders = append(folders, judged[folder])
-		} else if old == nil && ac.isCopyFromRestrictedFolder(placed) {
+		} else if old == nil && f.isCopyFromRestrictedFolder(placed) {
 			folders = append(folders, folder)
 		}
 	}
@@ -109,11 +120,11 @@ func (c documentChange) setsRule() bool {
 
 // mostlyRestricted returns the folder if at least half of its files are restricted, or else "". A new subfolder is
 // judged by the nearest folder above it that has files.
-func (ac *Access) mostlyRestricted(folder string) string {
+func (f *Folders) mostlyRestricted(folder string) string {
 	for {
-		if s := ac.siblingsIn(folder); s != nil {
+		if s := f.siblingsIn(folder); s != nil {
 			open := s.byRule[nil]
-			if ac.seesRestricted(s, max(open, 1)) {
+			if f.seesRestricted(s, max(open, 1)) {
 				return folder
 			}
 			if open > 0 {
@@ -128,13 +139,13 @@ func (ac *Access) mostlyRestricted(folder string) string {
 }
 
 // seesRestricted reports whether the current reader sees at least n restricted documents among some siblings.
-func (ac *Access) seesRestricted(s *siblings, n int) bool {
+func (f *Folders) seesRestricted(s *siblings, n int) bool {
 	if s.total-s.byRule[nil] < n {
 		return false
 	}
 
 	for rule, documents := range s.byRule {
-		if rule != nil && !ac.hidesRule(rule) {
+		if rule != nil && !f.access.hidesRule(rule) {
 			n -= documents
 		}
 		if n <= 0 {
@@ -146,8 +157,8 @@ func (ac *Access) seesRestricted(s *siblings, n int) bool {
 
 // resemblesRestrictedFolder reports whether a new uploaded folder may be a restricted one that was dropped with or
 // without its parent: the path of one is the end of the other's.
-func (ac *Access) resemblesRestrictedFolder(folder string) bool {
-	if s := ac.siblingsIn(folder); !ac.hasFolderRules() || !isRelativeFolder(folder) || s != nil && s.byRule[nil] > 0 {
+func (f *Folders) resemblesRestrictedFolder(folder string) bool {
+	if s := f.siblingsIn(folder); !f.access.hasFolderRules() || !isRelativeFolder(folder) || s != nil && s.byRule[nil] > 0 {
 		return false
 	}
 
@@ -155,26 +166,26 @@ func (ac *Access) resemblesRestrictedFolder(folder string) bool {
 		at := len(path) - len(end)
 		return at > 0 && path[at-1] == '/' && strings.EqualFold(path[at:], end)
 	}
-	for other, s := range ac.state.siblings {
+	for other, s := range f.siblings {
 		isAlike := endsIn(folder, other) || endsIn(other, folder)
-		if isAlike && len(ac.Policy().Covering(other)) > 0 && ac.seesRestricted(s, 1) {
+		if isAlike && len(f.access.Policy().Covering(other)) > 0 && f.seesRestricted(s, 1) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(ac.Policy().Covering("/"+folder), func(r FolderRule) bool {
-		return !ac.hidesRule(r.Access)
+	return slices.ContainsFunc(f.access.Policy().Covering("/"+folder), func(r FolderRule) bool {
+		return !f.access.hidesRule(r.Access)
 	})
 }
 
 // isCopyFromRestrictedFolder recognizes a restricted folder that arrives again under another path.
-func (ac *Access) isCopyFromRestrictedFolder(d *Document) bool {
-	if !ac.hasFolderRules() || d.Source.Size == 0 {
+func (f *Folders) isCopyFromRestrictedFolder(d *Document) bool {
+	if !f.access.hasFolderRules() || d.Source.Size == 0 {
 		return false
 	}
 
 	var copies []*Document
-	ac.docs.withBytes(d.Source.SHA256, func(twin *Document) bool {
-		if !ac.Hides(twin) {
+	f.docs.withBytes(d.Source.SHA256, func(twin *Document) bool {
+		if !f.access.Hides(twin) {
 			copies = append(copies, twin)
 		}
 		return len(copies) < maxComparedCopies

@@ -262,7 +262,7 @@ func TestOnlyVisibleSiblingsCauseAWarning_M10_INV17(t *testing.T) {
 		t.Helper()
 		f.Access.As(new(NewReader([]string{user})), func() {
 			a, err := f.Add(uploadRequest("new", folder, nil))
-			if got := f.Access.UnprotectedFolders(a.Events); err != nil || !slices.Equal(got, want) {
+			if got := f.Folders.Unprotected(a.Events); err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s adds to %s, and is warned of %v: %v", user, folder, got, err)
 			}
 		})

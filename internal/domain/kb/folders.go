@@ -6,6 +6,8 @@ type Folders struct {
 	docs   *Documents
 	access *Access
 	writer documentWriter
+
+	siblings siblingIndex // nil until it is needed
 }
 
 // documentWriter replaces a document in all parts of a [KB].

@@ -32,7 +32,7 @@ type KB struct {
 	Versions    Versions
 	Evaluation  Evaluation
 	Tables      Tables
-	verified    verifiedAnswers
+	Verified    VerifiedAnswers
 
 	name          string
 	descr         string
@@ -208,7 +208,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FolderRuleSet:
 		k.Folders.applyRule(seq, e)
-		k.bindAllSources()
+		k.Verified.bindAllSources()
 	case *FeedbackGiven, *FeedbackErased, *FeedbackReviewed, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
 	case *TableRead:
@@ -237,7 +237,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 	if err != nil {
 		return fmt.Errorf("kb: apply event %d (%s): %w", seq, e.Type(), err)
 	}
-	k.followSources()
+	k.Verified.followSources()
 	k.trackInitialLoad(at)
 	k.Evaluation.countRemarks(e)
 	k.revision = seq
@@ -287,6 +287,7 @@ func (k *KB) ResetTo(revision int64) {
 		Connectors:  Connectors{owner: owner, docs: docs},
 		Access:      Access{owner: owner, docs: docs, connectors: &k.Connectors},
 		Folders:     Folders{docs: docs, access: &k.Access, writer: k},
+		Verified:    VerifiedAnswers{docs: docs, access: &k.Access, writer: k},
 		Versions:    Versions{owner: owner},
 		Evaluation:  Evaluation{owner: owner, access: &k.Access},
 	}

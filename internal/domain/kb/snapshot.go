@@ -176,7 +176,7 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 		k.Folders.bindAll(RootFolder)
 	}
 	if err == nil {
-		k.restoreVerified()
+		k.Verified.restore()
 	}
 	return k, err
 }

@@ -93,13 +93,13 @@ func (d *Document) predatesSources(version int64) bool {
 	return d != nil && d.Verification != nil && version < d.Verification.FirstVersion
 }
 
-// HasVerifiedAnswers reports whether any document is a verified answer.
-func (k *KB) HasVerifiedAnswers() bool { return len(k.verified.ids) > 0 }
+// Any reports whether any document is a verified answer.
+func (va *VerifiedAnswers) Any() bool { return len(va.ids) > 0 }
 
 // verify extends an addition by the verification that its request has.
-func (k *KB) verify(r AddRequest, a Addition) (Addition, error) {
-	existing := k.Document(a.ID)
-	if existing == nil && len(k.verified.ids) >= MaxVerifiedAnswers {
+func (va *VerifiedAnswers) verify(r AddRequest, a Addition, isImporting bool) (Addition, error) {
+	existing := va.docs.get(a.ID)
+	if existing == nil && len(va.ids) >= MaxVerifiedAnswers {
 		return Addition{}, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
 			"a knowledge base can have at most %d verified answers", MaxVerifiedAnswers)
 	}
@@ -109,14 +109,14 @@ func (k *KB) verify(r AddRequest, a Addition) (Addition, error) {
 
 	var v Verification
 	var err error
-	if r.Distinct && k.Importing() {
-		v = k.importedVerification(*r.Verification)
-	} else if v, err = k.newVerification(r); err != nil {
+	if r.Distinct && isImporting {
+		v = va.importedVerification(*r.Verification)
+	} else if v, err = va.newVerification(r); err != nil {
 		return Addition{}, err
 	}
 
 	if existing != nil {
-		v.FirstVersion = k.firstCoveredVersion(existing, v.Sources, r.Source)
+		v.FirstVersion = va.firstCoveredVersion(existing, v.Sources, r.Source)
 	}
 	a.Events = append(a.Events, &DocumentVerified{ID: a.ID, Verification: v})
 	a.Updated = a.Exists
@@ -124,7 +124,7 @@ func (k *KB) verify(r AddRequest, a Addition) (Addition, error) {
 }
 
 // newVerification checks what an editor has sent. It leaves the author to the caller.
-func (k *KB) newVerification(r AddRequest) (Verification, error) {
+func (va *VerifiedAnswers) newVerification(r AddRequest) (Verification, error) {
 	// A page can change by itself, and a tenant's file or the members of an archive would escape the sources' rules.
 	mediaType, _, _ := mime.ParseMediaType(r.MediaType)
 	if r.Source.URL != "" || r.Source.File != "" || mediaType != "text/markdown" && mediaType != "text/plain" {
@@ -144,7 +144,7 @@ func (k *KB) newVerification(r AddRequest) (Verification, error) {
 	}
 
 	for _, named := range r.Verification.Sources {
-		d, err := k.Find(named.ID)
+		d, err := va.access.find(named.ID)
 		if err != nil {
 			return Verification{}, err
 		}
@@ -166,10 +166,10 @@ func (k *KB) newVerification(r AddRequest) (Verification, error) {
 }
 
 // importedVerification keeps what an archive says. A source that it lacks was deleted, or hidden from the exporter.
-func (k *KB) importedVerification(v Verification) Verification {
+func (va *VerifiedAnswers) importedVerification(v Verification) Verification {
 	v.Sources = slices.Clone(v.Sources)
 	for i, s := range v.Sources {
-		if d, err := k.Find(s.ID); !s.Deleted && (err != nil || d.Verification != nil) {
+		if d, err := va.access.find(s.ID); !s.Deleted && (err != nil || d.Verification != nil) {
 			v.Sources[i] = VerifiedSource{ID: s.ID, Deleted: true, WasRestricted: true}
 		}
 	}
@@ -177,11 +177,11 @@ func (k *KB) importedVerification(v Verification) Verification {
 }
 
 // firstCoveredVersion returns [Verification.FirstVersion] after a review that gives an answer these sources and text.
-func (k *KB) firstCoveredVersion(d *Document, sources []VerifiedSource, text Source) int64 {
+func (va *VerifiedAnswers) firstCoveredVersion(d *Document, sources []VerifiedSource, text Source) int64 {
 	isDropped := func(s VerifiedSource) bool {
 		// The earlier text of a source may have had fewer readers than the present one.
 		hasOnlyChanged := !s.Deleted && slices.Contains(sources, VerifiedSource{ID: s.ID})
-		if hasOnlyChanged && len(s.rules(k.Document(s.ID))) == 0 {
+		if hasOnlyChanged && len(s.rules(va.docs.get(s.ID))) == 0 {
 			return false
 		}
 		return !slices.Contains(sources, s)

@@ -9,8 +9,12 @@ import (
 // are bound to the answer while events are applied, and are not stored. So every route that restricts, replaces or
 // deletes a source reaches its answers in the same event.
 
-// verifiedAnswers is the part of a [KB] that finds the verified answers which an event affects.
-type verifiedAnswers struct {
+// VerifiedAnswers is the part of a [KB] that decides reviews, and keeps each answer in line with its sources.
+type VerifiedAnswers struct {
+	docs   *Documents
+	access *Access
+	writer documentWriter
+
 	ids      map[string]struct{}
 	bySource map[string]map[string]struct{} // the answers of each document that has any
 
@@ -21,7 +25,7 @@ type verifiedAnswers struct {
 type documentReplacement struct{ old, now *Document }
 
 // account updates the index after old changed to now. Either may be nil.
-func (va *verifiedAnswers) account(old, now *Document) {
+func (va *VerifiedAnswers) account(old, now *Document) {
 	va.remove(old)
 	va.add(now)
 
@@ -34,7 +38,7 @@ func (va *verifiedAnswers) account(old, now *Document) {
 	}
 }
 
-func (va *verifiedAnswers) add(d *Document) {
+func (va *VerifiedAnswers) add(d *Document) {
 	if d == nil || d.Verification == nil {
 		return
 	}
@@ -51,7 +55,7 @@ func (va *verifiedAnswers) add(d *Document) {
 	}
 }
 
-func (va *verifiedAnswers) remove(d *Document) {
+func (va *VerifiedAnswers) remove(d *Document) {
 	if d == nil || d.Verification == nil {
 		return
 	}
@@ -66,19 +70,19 @@ func (va *verifiedAnswers) remove(d *Document) {
 }
 
 // followSources updates the verified answers after an event has changed them or their sources.
-func (k *KB) followSources() {
-	changes := k.verified.changes
-	k.verified.changes = nil
+func (va *VerifiedAnswers) followSources() {
+	changes := va.changes
+	va.changes = nil
 
 	for _, c := range changes {
-		for _, id := range slices.Sorted(maps.Keys(k.verified.bySource[c.now.ID])) {
-			k.bindSources(id, k.Document(id).Verification.afterChangeOfSource(c))
+		for _, id := range slices.Sorted(maps.Keys(va.bySource[c.now.ID])) {
+			va.bindSources(id, va.docs.get(id).Verification.afterChangeOfSource(c))
 		}
 
 		if c.now.Verification != nil {
-			v := *k.Document(c.now.ID).Verification
+			v := *va.docs.get(c.now.ID).Verification
 			v.TextChanged = v.TextChanged || c.replacesContent()
-			k.bindSources(c.now.ID, &v)
+			va.bindSources(c.now.ID, &v)
 		}
 	}
 }
@@ -133,14 +137,14 @@ func (r *AccessRule) uncombined() (rules []*AccessRule) {
 }
 
 // bindSources gives an answer a verification, and the present rules of its sources.
-func (k *KB) bindSources(id string, v *Verification) {
-	old := k.Document(id)
+func (va *VerifiedAnswers) bindSources(id string, v *Verification) {
+	old := va.docs.get(id)
 	d := old.clone()
 	d.Verification = v
 
 	inherited := &combinedRule{editorsOnly: d.IsSuspended()}
 	for _, s := range v.Sources {
-		switch source := k.Document(s.ID); {
+		switch source := va.docs.get(s.ID); {
 		case !s.Deleted && source != nil:
 			inherited.rules = append(inherited.rules, s.rules(source)...)
 			inherited.sources = append(inherited.sources, source)
@@ -150,8 +154,8 @@ func (k *KB) bindSources(id string, v *Verification) {
 	}
 
 	d.inherit(inherited)
-	k.put(old, d)
-	k.Access.state.rebindings++
+	va.writer.put(old, d)
+	va.access.state.rebindings++
 }
 
 // inherit gives a document that is being changed the rules of its sources, or none.
@@ -161,26 +165,26 @@ func (d *Document) inherit(rules *combinedRule) {
 }
 
 // bindAllSources binds every verified answer again, after the rule of a folder has changed.
-func (k *KB) bindAllSources() {
-	for _, id := range slices.Sorted(maps.Keys(k.verified.ids)) {
-		k.bindSources(id, k.Document(id).Verification)
+func (va *VerifiedAnswers) bindAllSources() {
+	for _, id := range slices.Sorted(maps.Keys(va.ids)) {
+		va.bindSources(id, va.docs.get(id).Verification)
 	}
 }
 
-// restoreVerified derives what a snapshot does not store about verified answers.
-func (k *KB) restoreVerified() {
-	k.verified.changes = nil
-	for d := range k.Documents.Where(func(d *Document) bool { return d.Verification != nil }) {
-		k.verified.add(d)
+// restore derives what a snapshot does not store about verified answers.
+func (va *VerifiedAnswers) restore() {
+	va.changes = nil
+	for d := range va.docs.Where(func(d *Document) bool { return d.Verification != nil }) {
+		va.add(d)
 	}
-	if len(k.verified.ids) == 0 {
+	if len(va.ids) == 0 {
 		return
 	}
 
 	// No event has happened, so no rule has changed.
-	revision := k.Access.Policy().Revision
-	k.bindAllSources()
-	k.Access.state.policy.Revision = revision
+	revision := va.access.Policy().Revision
+	va.bindAllSources()
+	va.access.state.policy.Revision = revision
 }
 
 // dropVerification removes the mark of an answer that is being deleted. Its events stay hidden if it was.
@@ -229,4 +233,33 @@ func (ac *Access) reviewedAccess(d *Document, e *DocumentVerified) (before, afte
 
 	policy := ac.Policy()
 	return policy.Resolve(d.Access()), policy.Resolve(&AccessRule{combined: &combinedRule{rules: rules}})
+}
+
+// ApartFromSources returns a verified answer as if it inherited nothing from the sources that it had in an earlier
+// state. A copy of that state binds their rules itself, so it must not get them as the answer's own. What remains is
+// the rules of the sources that were added since, if they cover the earlier text.
+func (d *Document) ApartFromSources(earlier *Document) *Document {
+	if d.inherited == nil || earlier.Verification == nil {
+		return d
+	}
+
+	added := &combinedRule{}
+	for _, s := range d.Verification.Sources {
+		hasID := func(o VerifiedSource) bool { return o.ID == s.ID }
+		if slices.ContainsFunc(earlier.Verification.Sources, hasID) || d.predatesSources(earlier.Version) {
+			continue
+		}
+
+		at := slices.IndexFunc(d.inherited.sources, func(source *Document) bool { return source.ID == s.ID })
+		if at >= 0 {
+			added.rules = append(added.rules, s.rules(d.inherited.sources[at])...)
+		} else if s.WasRestricted {
+			added.rules = append(added.rules, nobodyRule())
+		}
+	}
+
+	d = d.clone()
+	d.Verification = nil
+	d.inherit(added)
+	return d
 }
