@@ -134,6 +134,11 @@ var resendCases = []resendCase{
 		between: []string{`kb.set_folder_access {folder: "hr" access {allow {principals: "user:ada"}}}`},
 	},
 	{
+		before:  []string{createKBText, `kb.set_folder_access {folder: "hr" access {allow {principals: "user:ada"}}}`},
+		write:   `kb.follow_folders {renamed {from_folder: "hr" to_folder: "people"}}`,
+		between: []string{`kb.set_folder_access {folder: "people" remove: true}`},
+	},
+	{
 		before:  []string{createKBText},
 		write:   setRuleText,
 		between: []string{`kb.set_access_rule {rule {id: "staff" allow {principals: "user:ada"}}}`},

@@ -60,6 +60,9 @@ func (k *KB) Add(
 		a.files = append(a.files, &fileUpload{path: file.Path, spec: spec})
 	}
 
+	if err := a.announce(ctx); err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
 	a.run(ctx)
 	return a.added, errors.Join(a.failed...)
 }

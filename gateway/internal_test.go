@@ -83,6 +83,7 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 		"SetFolderAccess", "SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
 		"AcceptInvitation", "ChangePassword", "ChangeSecondFactor", "Link", "PrepareSecondFactor", "SignIn",
 		"DecideAuthorization", "Declare", "IssueAppTokens", "SetIdentityProvider", "Rename", "Begin", "Relink",
+		"Announce",
 		"Repair",  // it writes to Qdrant
 		"PutScim", // it also deactivates
 	}

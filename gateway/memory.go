@@ -34,6 +34,7 @@ func maxMessageBytes(spec connect.Spec) int {
 		granaryv1connect.DocumentServiceBatchUploadDocumentsProcedure,
 		granaryv1connect.DocumentServiceImportRecordsProcedure,
 		granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
+		granaryv1connect.DocumentServiceAnnounceFilesProcedure,
 		granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
 		return inlineMaxBytes // 4 MiB of inline content, which JSON escapes and base64 expand
 	case granaryv1connect.AskServiceAskProcedure:

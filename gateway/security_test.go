@@ -94,6 +94,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"PreviewDraft":          source,
 		"BatchCreateDocuments":  `{"parent":"handbook","documents":[{"file":"files/f1"}]}`,
 		"BatchCancelDocuments":  `{"parent":"handbook","batch":"b1"}`,
+		"AnnounceFiles":         `{"parent":"handbook","files":[{"origin":"upload:///hr/a.txt"}]}`,
 		"CreateFile":            `{"spec":{"displayName":"a.txt"},"data":"eA=="}`,
 		"GetFile":               `{"name":"files/f1"}`,
 		"ListFiles":             `{}`,
@@ -467,6 +468,7 @@ func TestRoles_B1(t *testing.T) {
 		"ListTableDeclarations":     true,
 		"BatchUpdateDocuments":      true,
 		"BatchCancelDocuments":      true,
+		"AnnounceFiles":             true,
 		"CreateFile":                true,
 		"DeleteFile":                true,
 	}

@@ -382,6 +382,12 @@ func newOperations() operationTable {
 			resend:     grain.ResendRead,
 			restricted: filtersItself, // it checks the caller as the write would
 		},
+		key[nodev1.KnowledgeBaseCall_FollowFolders](): {
+			kind:       kindWrite,
+			handle:     decided(decideFollowFolders),
+			resend:     grain.ResendWithKey,
+			restricted: filtersItself,
+		},
 		key[nodev1.KnowledgeBaseCall_ListFolders](): {
 			kind:       kindRead,
 			queue:      queueScan,

@@ -136,7 +136,8 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 
 func isValidateOnly(m *nodev1.KnowledgeBaseCall) bool {
 	return m.GetCreate().GetValidateOnly() || m.GetUpdate().GetValidateOnly() || m.GetAddDocument().GetValidateOnly() ||
-		m.GetBeginImport().GetCreate().GetValidateOnly() || m.GetRestore().GetValidateOnly()
+		m.GetBeginImport().GetCreate().GetValidateOnly() || m.GetRestore().GetValidateOnly() ||
+		m.GetFollowFolders().GetAnnounced().GetValidateOnly()
 }
 
 func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d decision) {

@@ -13,7 +13,6 @@ import (
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // A new folder may be a restricted one under another name, and only a complete listing shows that. So its items wait
@@ -22,6 +21,8 @@ import (
 const (
 	maxWaitingBytes  = 128 << 20 // of the waiting items; further ones are left to the next run
 	waitingItemBytes = 1 << 10   // an estimate, without the item's path and reference
+
+	maxRenamesPerCall = 500 // their paths fit into one message
 )
 
 // folderWatch keeps the restricted folders of a source restricted when they are renamed or moved.
@@ -53,8 +54,8 @@ func newFolderWatch(m *mirror) *folderWatch {
 	return w
 }
 
-func (w *folderWatch) pathOf(name string) filePath {
-	return filePath{folder: kb.FolderOfItem(w.Site.ID, name), name: path.Base(name)}
+func (w *folderWatch) pathOf(name string) kb.FilePath {
+	return kb.FilePath{Folder: kb.FolderOfItem(w.Site.ID, name), Name: path.Base(name)}
 }
 
 // occupiedFolders returns the folders that have known documents, at any depth.
@@ -64,7 +65,7 @@ func (w *folderWatch) occupiedFolders(skip func(*kb.Document) bool) map[string]b
 		if skip(d) {
 			continue
 		}
-		for folder := range w.pathOf(d.Name).ancestors() {
+		for folder := range w.pathOf(d.Name).Ancestors() {
 			occupied[folder] = true
 		}
 	}
@@ -78,8 +79,8 @@ func (w *folderWatch) syncOrHold(item connector.Item) {
 		return
 	}
 
-	origin, folder := w.originOf(item), w.pathOf(itemName(item)).folder
-	mustWait := !item.Deleted && isSubfolder(folder) && !w.occupied[folder] && w.patterns.selects(item.Path)
+	origin, folder := w.originOf(item), w.pathOf(itemName(item)).Folder
+	mustWait := !item.Deleted && kb.IsSubfolder(folder) && !w.occupied[folder] && w.patterns.selects(item.Path)
 
 	w.mu.Lock()
 	delete(w.waiting, origin) // the last version counts
@@ -151,33 +152,55 @@ func (w *folderWatch) reset() {
 
 // restrictRenamed gives the new folders the rules that they had under their old paths.
 func (w *folderWatch) restrictRenamed() error {
-	finder := newRenameFinder(w.rules)
+	finder := kb.NewRenameFinder(w.rules)
 	for _, d := range w.before {
-		finder.addKnown(w.pathOf(d.Name), w.presentFolder(d))
+		finder.AddKnown(w.pathOf(d.Name), w.presentFolder(d))
 	}
 	for _, item := range w.waiting {
-		for folder, relative := range w.pathOf(itemName(item)).ancestors() {
+		for folder, relative := range w.pathOf(itemName(item)).Ancestors() {
 			if !w.occupied[folder] {
-				finder.addArrived(folder, relative)
+				finder.AddArrived(folder, relative)
 			}
 		}
 	}
 
-	for _, r := range finder.carriedRules() {
-		if err := w.narrowFolder(r.to, r.Access); err != nil {
+	// The knowledge base decides, because an admin may have changed a rule during the listing.
+	for moves := range slices.Chunk(finder.Moves(), maxRenamesPerCall) {
+		follow := &nodev1.FollowFolders{}
+		for _, move := range moves {
+			follow.Renamed = append(follow.Renamed, &nodev1.RenamedFolder{FromFolder: move.From, ToFolder: move.To})
+			w.noteCarried(move.From)
+		}
+
+		reply, err := w.ask(w.ctx, &nodev1.KnowledgeBaseCall{
+			Header:    w.header(uuid.NewString()),
+			Operation: &nodev1.KnowledgeBaseCall_FollowFolders{FollowFolders: follow},
+		})
+		if err := cmp.Or(err, wire.ErrorOf(reply.GetError())); err != nil {
 			return err
 		}
-		w.carried[r.Folder] = true
-		w.warn(fmt.Sprintf("the folder %.300q gets the rule of %.300q, whose files have moved there", r.to, r.Folder))
+		for _, r := range reply.GetFollowedFolders().GetFollowed() {
+			w.warn(fmt.Sprintf("the folder %.300q gets the rule of %.300q, whose files have moved there",
+				r.GetToFolder(), r.GetFromFolder()))
+		}
 	}
 	return nil
+}
+
+// noteCarried records the rules that follow a renamed folder: those at, above and inside it.
+func (w *folderWatch) noteCarried(renamed string) {
+	for _, r := range w.rules {
+		if kb.FolderCovers(r.Folder, renamed) || kb.FolderCovers(renamed, r.Folder) {
+			w.carried[r.Folder] = true
+		}
+	}
 }
 
 // presentFolder returns the folder in which the listing has shown a document's item, or "" if it has left for an
 // unknown one.
 func (w *folderWatch) presentFolder(d *kb.Document) string {
 	if item, isWaiting := w.waiting[d.Origin]; isWaiting {
-		return w.pathOf(itemName(item)).folder
+		return w.pathOf(itemName(item)).Folder
 	}
 
 	present, listed := w.present[d.Origin]
@@ -185,46 +208,7 @@ func (w *folderWatch) presentFolder(d *kb.Document) string {
 	if isUnlisted || listed && !present || w.postponed[d.Origin] {
 		return ""
 	}
-	return w.pathOf(w.known[d.Origin].Name).folder
-}
-
-// narrowFolder makes the readers of a folder pass a rule, besides any that it has.
-func (w *folderWatch) narrowFolder(folder string, rule *kb.AccessRule) error {
-	own, err := w.ownRule(folder)
-	if err != nil {
-		return err
-	}
-	if own != nil {
-		if rule = w.policy.Narrow(own, w.policy.Resolve(rule)); rule == nil {
-			return nil
-		}
-	}
-
-	set := &granaryv1.SetFolderAccessRequest{
-		Folder: folder,
-		Change: &granaryv1.SetFolderAccessRequest_Access{Access: wire.AccessRuleProto(rule)},
-	}
-	reply, err := w.ask(w.ctx, &nodev1.KnowledgeBaseCall{
-		Header:    w.header(uuid.NewString()),
-		Operation: &nodev1.KnowledgeBaseCall_SetFolderAccess{SetFolderAccess: set},
-	})
-	return cmp.Or(err, wire.ErrorOf(reply.GetError()))
-}
-
-// ownRule asks for the lists of a folder's rule, because an admin may have set one during the listing.
-func (w *folderWatch) ownRule(folder string) (*kb.AccessRule, error) {
-	get := &granaryv1.ListFoldersRequest{Folder: folder, RulesOnly: true}
-	reply, err := w.ask(w.ctx, &nodev1.KnowledgeBaseCall{
-		Header:    w.header(""),
-		Operation: &nodev1.KnowledgeBaseCall_ListFolders{ListFolders: get},
-	})
-
-	own := reply.GetFolders().GetFolder().GetAccess()
-	if own == nil {
-		return nil, cmp.Or(err, wire.ErrorOf(reply.GetError()))
-	}
-	lists := &granaryv1.AccessRule{Allow: own.GetAllow(), Deny: own.GetDeny()}
-	return wire.AccessRuleOf(w.cfg.Core.Format(), "access", lists)
+	return w.pathOf(w.known[d.Origin].Name).Folder
 }
 
 // warnOfVanished names the restricted folders that have no items and no known successor. Nobody may be watching this

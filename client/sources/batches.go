@@ -6,6 +6,8 @@ const (
 	MaxBatchedFile = 256 << 10
 	// NotBatched stands for the size of a source that must be sent by itself.
 	NotBatched = -1
+	// MaxAnnouncedFiles is the limit of AnnounceFiles.
+	MaxAnnouncedFiles = 1000
 
 	minBatchedFiles = 8       // fewer gain little
 	maxBatchFiles   = 250     // the limit of BatchUploadDocuments

@@ -97,6 +97,7 @@ var permissions = map[string]permission{
 	"/granary.v1.ConversationService/WatchTurn":                  {RoleViewer, scopeAnywhere},
 	"/granary.v1.DoctorService/Diagnose":                         {RoleOperator, scopeCluster},
 	"/granary.v1.DoctorService/GetDiagnosticFile":                {RoleOperator, scopeCluster},
+	"/granary.v1.DocumentService/AnnounceFiles":                  {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/AppendUpload":                   {RoleEditor, scopeAnywhere},
 	"/granary.v1.DocumentService/BatchCancelDocuments":           {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchChangeDocuments":           {RoleEditor, scopeKnowledgeBase},

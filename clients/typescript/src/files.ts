@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
 import { lstat, readdir, readFile, realpath, stat } from "node:fs/promises";
 import { basename, dirname, extname, isAbsolute, join, normalize, parse, relative, resolve, sep } from "node:path";
 import { escapePath, hidden, idWithHash, noText } from "./names.js";
@@ -55,7 +56,16 @@ function item(path: Bytes, real: Bytes, name: Bytes): Item {
     id: idWithHash(name, createHash("sha256").update(bufferOf(name)).digest("hex")),
     origin: `file:///${escapeBytes(slashes(real).replace(/^\/+/, ""))}`,
     content: async () => new Blob([await readFile(bufferOf(path))]),
+    sha256: () => hashOf(path),
   };
+}
+
+async function hashOf(path: Bytes): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const block of createReadStream(bufferOf(path))) {
+    hash.update(block);
+  }
+  return hash.digest("hex");
 }
 
 /** Walks a folder, skipping hidden and system files, symbolic links and non-text file extensions. */

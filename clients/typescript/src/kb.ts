@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type AccessOptions, accessKeys, accessOf } from "./access.js";
+import { announce } from "./announce.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import { exceedsBodyLimit, inHalves, maxPartBytes, uploadParts } from "./body-limit.js";
 import type { Granary } from "./client.js";
@@ -91,6 +92,7 @@ export class KnowledgeBase {
     const items = await itemsOf(Array.isArray(source) ? source : [source], options);
     const begin = options.wait ? await position(this.granary, this.id) : "";
     const concurrency = options.concurrency ?? options.atOnce ?? 4;
+    await announce(items, (files) => this.granary.service(DocumentService).announceFiles({ parent: this.id, files }));
     const added = await this.addBatches(batchesOf(items), options, concurrency);
     const failures = new Map<string, unknown>();
     const left = items.filter((item) => !added.has(item.source));
@@ -482,7 +484,7 @@ function hopeless(thrown: unknown): boolean {
   const error = thrown instanceof GranaryError ? thrown : errorOf(thrown);
   return (
     error instanceof Unauthenticated ||
-    error instanceof PermissionDenied ||
+    (error instanceof PermissionDenied && error.reason !== "ALL_DOCUMENTS_REQUIRED") || // a rule refuses one document
     error instanceof Unavailable ||
     (error instanceof NotFound && error.reason === "KNOWLEDGE_BASE_NOT_FOUND") ||
     (error instanceof ResourceExhausted && ["API_CALL_LIMIT", "STORE_FULL"].includes(error.reason))

@@ -66,6 +66,8 @@ export interface Item {
   origin: string;
   url?: string;
   content?: () => Promise<Blob>;
+  /** Hashes a file on disk. */
+  sha256?: () => Promise<string>;
   /** The size of a file on disk, in bytes. */
   size?: number;
 }

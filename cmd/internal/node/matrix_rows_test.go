@@ -198,6 +198,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 			Documents: []*granaryv1.FileDocument{{File: m.file}},
 		}
 	}),
+	"AnnounceFiles": one(func(m *matrix) proto.Message {
+		files := []*granaryv1.AnnouncedFile{{Origin: "upload:///hr/a.txt"}}
+		return &granaryv1.AnnounceFilesRequest{Parent: m.name(), Files: files}
+	}),
 	"BatchCancelDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchCancelDocumentsRequest{Parent: m.name(), Batch: "none"}
 	}),

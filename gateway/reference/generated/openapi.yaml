@@ -856,6 +856,44 @@ paths:
                 $ref: "#/components/schemas/BatchUpdateDocumentsResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/AnnounceFiles:
+    post:
+      tags:
+        - DocumentService
+      operationId: announceFiles
+      summary: Announces the files of a folder before they are added or moved
+      description: |-
+        Announces the files of a folder before they are added or moved. If they are a known tree under
+        another path, the rules of its folders follow it, so that no file is ever open. The CLI, the
+        console and the client libraries call this by themselves.
+
+        Errors: PERMISSION_DENIED
+        (ALL_DOCUMENTS_REQUIRED) if a rule would also cover other documents at its new path.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/AnnounceFilesRequest"
+            example:
+              parent: handbook
+              files:
+                - origin: file:///srv/people/pay.md
+                  previousOrigin: file:///srv/hr/pay.md
+              vacatedFolders:
+                - /srv/hr
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnounceFilesResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/UploadDocument:
     post:
       tags:
@@ -8772,6 +8810,70 @@ components:
           type: array
           items:
             type: string
+    AnnounceFilesRequest:
+      type: object
+      required:
+        - parent
+        - files
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        files:
+          description: Announce a larger tree in several calls, in the order of its paths, before you send any file.
+          type: array
+          items:
+            $ref: "#/components/schemas/AnnouncedFile"
+          minItems: 1
+          maxItems: 1000
+        vacatedFolders:
+          description: The folders above each previousOrigin that are gone, or have none of their earlier files.
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 4096
+          maxItems: 20000
+        validateOnly:
+          description: Returns the result without changing anything.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    AnnounceFilesResponse:
+      type: object
+      properties:
+        followed:
+          description: The rules that have followed the files, of those that the caller passes.
+          type: array
+          items:
+            $ref: "#/components/schemas/FollowedRule"
+        noRules:
+          description: The knowledge base uses no access rules, so you need not announce the remaining files.
+          type: boolean
+    AnnouncedFile:
+      description: A file that is about to be added or moved.
+      type: object
+      required:
+        - origin
+      properties:
+        origin:
+          description: The origin that its document will have.
+          type: string
+          minLength: 1
+          maxLength: 4096
+        sha256:
+          description: The SHA-256 hash of its content, in lower-case hexadecimal. Empty if that is unknown.
+          type: string
+          pattern: ^([0-9a-f]{64})?$
+        previousOrigin:
+          description: The present origin of its document, if you are going to move that.
+          type: string
+          maxLength: 4096
     AnswerEnd:
       type: object
       properties:
@@ -13744,6 +13846,19 @@ components:
           description: Numbers the paths that a shared rule has followed to, from 1. It is 0 where an admin set the rule.
           type: string
           format: int64
+    FollowedRule:
+      description: The rule of a folder that has followed its files to another path.
+      type: object
+      properties:
+        fromFolder:
+          description: The path that had the rule, and keeps it.
+          type: string
+        toFolder:
+          description: The path that has got it.
+          type: string
+        copied:
+          description: Whether the files were recognized as copies. The response then also has a warning.
+          type: boolean
     ForecastMethod:
       description: |-
         The method used to forecast load.

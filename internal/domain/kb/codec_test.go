@@ -133,6 +133,9 @@ func samples() []kb.Event {
 				Failures: []kb.PageFailure{{Address: "https://example.com/a", Reason: "R", Message: "m"}}},
 		},
 		&kb.FolderRuleSet{Folder: "hr", Access: &kb.AccessRule{ID: "staff"}},
+		&kb.FolderRulesFollowed{Rules: []kb.FolderRule{
+			{Folder: "people", Access: &kb.AccessRule{ID: "staff"}, KeepWhenMoved: true, Share: 7, Followed: 1},
+		}},
 		&kb.TableRead{Batch: "t.xlsx", Reading: kb.TableReading{
 			Header:   "0badcafe",
 			IDFields: []string{"sku"},

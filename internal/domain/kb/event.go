@@ -256,6 +256,7 @@ func Events() []Event {
 		&AccessRuleDeleted{},
 		&DocumentAccessChanged{},
 		&FolderRuleSet{},
+		&FolderRulesFollowed{},
 		&DocumentSynced{},
 		&DocumentDerived{},
 		&DocumentVerified{},

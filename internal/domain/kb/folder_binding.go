@@ -150,12 +150,23 @@ func (r *AccessRule) alwaysImplies(o *AccessRule) bool {
 	return r.ID == o.ID || !r.isReference() && !o.isReference() && o.Within == nil && r.implies(o)
 }
 
-func (f *Folders) applyRule(seq int64, e *FolderRuleSet) {
+// applyRules changes the rules of some folders, and binds them in one pass over the documents.
+func (f *Folders) applyRules(seq int64, rules ...FolderRule) {
 	a := f.access.ensureState()
-	a.policy = a.policy.withFolderRule(e)
+	before := a.policy
+	for _, r := range rules {
+		a.policy = a.policy.withFolderRule(new(FolderRuleSet(r)))
+	}
 	a.policy.Revision = seq
 	a.rebindings++
-	f.bindAll(append(a.policy.SharedWith(FolderRule(*e)), e.Folder)...)
+
+	changed := FolderPaths(rules)
+	for _, r := range a.policy.folders { // the paths that share a rule
+		if r != before.Folder(r.Folder) {
+			changed = append(changed, r.Folder)
+		}
+	}
+	f.bindAll(sortedSet(changed)...)
 }
 
 // bindAll updates the bound rules of the documents that some folders cover. It runs on the mailbox, so it decodes few
@@ -164,10 +175,16 @@ func (f *Folders) bindAll(changed ...string) {
 	a, table := f.access.state, &f.docs.table
 	a.bindings, f.siblings = nil, nil
 
+	var paths []FolderRule
+	for _, path := range changed {
+		paths = append(paths, FolderRule{Folder: path})
+	}
+	affected := Policy{}.withFolders(paths)
+
 	view := table.share()
 	b := binder{access: f.access}
 	b.coverageOf = byFolder(view, func(folder string) *coverage {
-		if !slices.ContainsFunc(changed, func(path string) bool { return FolderCovers(path, folder) }) {
+		if len(affected.Covering(folder)) == 0 {
 			return nil
 		}
 		return &coverage{rules: a.policy.Covering(folder)}

@@ -207,7 +207,10 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 	case *AccessRuleDeleted:
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FolderRuleSet:
-		k.Folders.applyRule(seq, e)
+		k.Folders.applyRules(seq, FolderRule(*e))
+		k.Verified.bindAllSources()
+	case *FolderRulesFollowed:
+		k.Folders.applyRules(seq, e.Rules...)
 		k.Verified.bindAllSources()
 	case *FeedbackGiven, *FeedbackErased, *FeedbackReviewed, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)

@@ -74,6 +74,17 @@ class Item:
         """Opens the content for reading. Can be called repeatedly."""
         return self.file.open("rb") if self.file else io.BytesIO(self.data)
 
+    def sha256(self) -> str:
+        """Hashes the content. Returns "" if it cannot be read, which its upload reports."""
+        digest = hashlib.sha256()
+        try:
+            with self.open() as file:
+                while block := file.read(PART):
+                    digest.update(block)
+        except OSError:
+            return ""
+        return digest.hexdigest()
+
 
 def batches(all_items: Sequence[Item]) -> list[list[Item]]:
     """Groups the small files among some items for ``BatchUploadDocuments``."""

@@ -31,4 +31,6 @@ def hopeless(error: Exception) -> bool:
         return error.reason == "KNOWLEDGE_BASE_NOT_FOUND"
     if isinstance(error, ResourceExhausted):
         return error.reason in ("API_CALL_LIMIT", "STORE_FULL")
-    return isinstance(error, (Unauthenticated, PermissionDenied, Unavailable))
+    if isinstance(error, PermissionDenied):
+        return error.reason != "ALL_DOCUMENTS_REQUIRED"  # an access rule has refused only this document
+    return isinstance(error, (Unauthenticated, Unavailable))

@@ -35,14 +35,6 @@ func (w *Warnings) Printf(format string, args ...any) {
 // Warn prints a warning, unless the server has given the same one.
 func (s *Session) Warn(text string) { s.Transport.warnings.Printf("%s", text) }
 
-// ExpectWarning keeps a warning of the server from being printed, because the command causes it on purpose.
-func (s *Session) ExpectWarning(text string) {
-	w := s.Transport.warnings
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.printed[output.OneLine(text)] = true
-}
-
 // PrintRemoval confirms a revocation or deletion whose response is empty. The server warns of such a call if
 // it matched nothing, and then there is nothing to confirm.
 func (s *Session) PrintRemoval(out *output.Printer, format string, args ...any) {

@@ -24,6 +24,8 @@ type adder struct {
 	mu                                sync.Mutex
 	added, changed, unchanged, failed int
 	updated, moved, removed           int
+	refused                           []step // by access rules
+	undeleted                         int    // documents whose deletion was refused
 	fatal                             error // an error that all remaining sources would fail with too
 }
 
@@ -49,7 +51,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if err != nil {
 		return err
 	}
-	if err := ad.restrictRenamed(ctx, todo.renamed); err != nil {
+	if err := ad.announce(ctx, todo); err != nil {
 		return err
 	}
 	if ad.options.dryRun {
@@ -62,7 +64,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	ad.sendAll(ctx, todo.steps, waiting)
 	err = ad.fatal
 	if err == nil && ctx.Err() == nil {
-		err = ad.remove(ctx, todo.missing)
+		err = ad.remove(ctx, ad.withoutEarlierCopies(todo.missing))
 	}
 	if err == nil && ctx.Err() == nil {
 		err = ad.retryRefused(ctx, waiting)
@@ -84,6 +86,8 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 		return err
 	case ad.failed > 0:
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources were not added", ad.failed, sources)}
+	case ad.undeleted > 0:
+		return &cmdutil.Failure{Message: output.Plural(ad.undeleted, "document") + " could not be deleted"}
 	case waiting != nil && waiting.failed > 0:
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed",
 			waiting.failed, waiting.failed+waiting.ready)}
@@ -143,7 +147,9 @@ func (ad *adder) report(ctx context.Context, s step, waiting *waiter, verb strin
 		if ctx.Err() != nil {
 			return false
 		}
-		if ad.session.IsFatal(err) {
+		if isRefusal(err) {
+			ad.noteRefused(s)
+		} else if ad.session.IsFatal(err) {
 			ad.mu.Lock()
 			defer ad.mu.Unlock()
 			ad.fatal = err

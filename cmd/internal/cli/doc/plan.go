@@ -30,7 +30,9 @@ type plan struct {
 	steps   []step
 	missing []*granaryv1.Document // documents whose files no longer exist
 	notes   []string              // messages for the user
-	renamed map[string]string     // see [planner.renamedFolders]
+
+	arriving []step          // see [planner.arrivingSteps]
+	vacated  map[string]bool // see [planner.vacatedDirectories]
 }
 
 // planner compares sources with the documents that were added from the same folders.
@@ -68,9 +70,8 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	p.markStrays(out)
 	p.warnOfOpenCopies(out.missing)
 
-	var err error
-	out.renamed, err = p.renamedFolders(ctx, out.steps)
-	return out, cmp.Or(ctx.Err(), err)
+	out.arriving, out.vacated = p.arrivingSteps(out.steps), p.vacatedDirectories(out.steps)
+	return out, ctx.Err()
 }
 
 // compare indexes the existing documents of the source folders, and finds those whose files no longer exist.

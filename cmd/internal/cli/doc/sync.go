@@ -179,17 +179,38 @@ const maxBatchDocuments = 1000
 // remove deletes the documents whose files no longer exist.
 func (ad *adder) remove(ctx context.Context, missing []*granaryv1.Document) error {
 	for batch := range slices.Chunk(missing, maxBatchDocuments) {
-		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: cmdutil.RequestID()}
-		for _, d := range batch {
-			req.Names = append(req.Names, d.GetName())
-		}
-		if _, err := cmdutil.CallWithRetry(ctx, ad.session, ad.session.Docs.BatchDeleteDocuments, req); err != nil {
+		if err := ad.removeBatch(ctx, batch); err != nil {
 			return err
 		}
-		for _, d := range batch {
-			ad.removed++
-			ad.show.printAction("removed", d.GetDisplayName(), d)
+	}
+	return nil
+}
+
+// removeBatch deletes documents in one call. If an access rule refuses that, as for an archive with a hidden member, it
+// halves the batch until only that document is left.
+func (ad *adder) removeBatch(ctx context.Context, batch []*granaryv1.Document) error {
+	req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: cmdutil.RequestID()}
+	for _, d := range batch {
+		req.Names = append(req.Names, d.GetName())
+	}
+
+	switch _, err := cmdutil.CallWithRetry(ctx, ad.session, ad.session.Docs.BatchDeleteDocuments, req); {
+	case isRefusal(err) && len(batch) == 1:
+		ad.undeleted++
+		ad.show.failed(batch[0].GetDisplayName(), err)
+		return nil
+	case isRefusal(err):
+		if err := ad.removeBatch(ctx, batch[:len(batch)/2]); err != nil {
+			return err
 		}
+		return ad.removeBatch(ctx, batch[len(batch)/2:])
+	case err != nil:
+		return err
+	}
+
+	for _, d := range batch {
+		ad.removed++
+		ad.show.printAction("removed", d.GetDisplayName(), d)
 	}
 	return nil
 }

@@ -2655,6 +2655,269 @@ func (x *BatchUpdateDocumentsResponse) GetResults() []*RecordResult {
 	return nil
 }
 
+type AnnounceFilesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// Announce a larger tree in several calls, in the order of its paths, before you send any file.
+	Files []*AnnouncedFile `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`
+	// The folders above each previous_origin that are gone, or have none of their earlier files.
+	VacatedFolders []string `protobuf:"bytes,3,rep,name=vacated_folders,json=vacatedFolders,proto3" json:"vacated_folders,omitempty"`
+	// Returns the result without changing anything.
+	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceFilesRequest) Reset() {
+	*x = AnnounceFilesRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceFilesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceFilesRequest) ProtoMessage() {}
+
+func (x *AnnounceFilesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceFilesRequest.ProtoReflect.Descriptor instead.
+func (*AnnounceFilesRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *AnnounceFilesRequest) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *AnnounceFilesRequest) GetFiles() []*AnnouncedFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *AnnounceFilesRequest) GetVacatedFolders() []string {
+	if x != nil {
+		return x.VacatedFolders
+	}
+	return nil
+}
+
+func (x *AnnounceFilesRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *AnnounceFilesRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// A file that is about to be added or moved.
+type AnnouncedFile struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The origin that its document will have.
+	Origin string `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	// The SHA-256 hash of its content, in lower-case hexadecimal. Empty if that is unknown.
+	Sha256 string `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// The present origin of its document, if you are going to move that.
+	PreviousOrigin string `protobuf:"bytes,3,opt,name=previous_origin,json=previousOrigin,proto3" json:"previous_origin,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *AnnouncedFile) Reset() {
+	*x = AnnouncedFile{}
+	mi := &file_granary_v1_document_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnouncedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnouncedFile) ProtoMessage() {}
+
+func (x *AnnouncedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnouncedFile.ProtoReflect.Descriptor instead.
+func (*AnnouncedFile) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AnnouncedFile) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *AnnouncedFile) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *AnnouncedFile) GetPreviousOrigin() string {
+	if x != nil {
+		return x.PreviousOrigin
+	}
+	return ""
+}
+
+type AnnounceFilesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The rules that have followed the files, of those that the caller passes.
+	Followed []*FollowedRule `protobuf:"bytes,1,rep,name=followed,proto3" json:"followed,omitempty"`
+	// The knowledge base uses no access rules, so you need not announce the remaining files.
+	NoRules       bool `protobuf:"varint,2,opt,name=no_rules,json=noRules,proto3" json:"no_rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceFilesResponse) Reset() {
+	*x = AnnounceFilesResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceFilesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceFilesResponse) ProtoMessage() {}
+
+func (x *AnnounceFilesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceFilesResponse.ProtoReflect.Descriptor instead.
+func (*AnnounceFilesResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *AnnounceFilesResponse) GetFollowed() []*FollowedRule {
+	if x != nil {
+		return x.Followed
+	}
+	return nil
+}
+
+func (x *AnnounceFilesResponse) GetNoRules() bool {
+	if x != nil {
+		return x.NoRules
+	}
+	return false
+}
+
+// The rule of a folder that has followed its files to another path.
+type FollowedRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path that had the rule, and keeps it.
+	FromFolder string `protobuf:"bytes,1,opt,name=from_folder,json=fromFolder,proto3" json:"from_folder,omitempty"`
+	// The path that has got it.
+	ToFolder string `protobuf:"bytes,2,opt,name=to_folder,json=toFolder,proto3" json:"to_folder,omitempty"`
+	// Whether the files were recognized as copies. The response then also has a warning.
+	Copied        bool `protobuf:"varint,3,opt,name=copied,proto3" json:"copied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowedRule) Reset() {
+	*x = FollowedRule{}
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowedRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowedRule) ProtoMessage() {}
+
+func (x *FollowedRule) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowedRule.ProtoReflect.Descriptor instead.
+func (*FollowedRule) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *FollowedRule) GetFromFolder() string {
+	if x != nil {
+		return x.FromFolder
+	}
+	return ""
+}
+
+func (x *FollowedRule) GetToFolder() string {
+	if x != nil {
+		return x.ToFolder
+	}
+	return ""
+}
+
+func (x *FollowedRule) GetCopied() bool {
+	if x != nil {
+		return x.Copied
+	}
+	return false
+}
+
 type BatchCancelDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
@@ -2668,7 +2931,7 @@ type BatchCancelDocumentsRequest struct {
 
 func (x *BatchCancelDocumentsRequest) Reset() {
 	*x = BatchCancelDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2943,7 @@ func (x *BatchCancelDocumentsRequest) String() string {
 func (*BatchCancelDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2956,7 @@ func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BatchCancelDocumentsRequest) GetParent() string {
@@ -2727,7 +2990,7 @@ type BatchCancelDocumentsResponse struct {
 
 func (x *BatchCancelDocumentsResponse) Reset() {
 	*x = BatchCancelDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +3002,7 @@ func (x *BatchCancelDocumentsResponse) String() string {
 func (*BatchCancelDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +3015,7 @@ func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BatchCancelDocumentsResponse) GetStateCounts() map[string]int64 {
@@ -2775,7 +3038,7 @@ type UploadDocumentRequest struct {
 
 func (x *UploadDocumentRequest) Reset() {
 	*x = UploadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +3050,7 @@ func (x *UploadDocumentRequest) String() string {
 func (*UploadDocumentRequest) ProtoMessage() {}
 
 func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +3063,7 @@ func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UploadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UploadDocumentRequest) GetPart() isUploadDocumentRequest_Part {
@@ -2858,7 +3121,7 @@ type UploadDocumentResponse struct {
 
 func (x *UploadDocumentResponse) Reset() {
 	*x = UploadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +3133,7 @@ func (x *UploadDocumentResponse) String() string {
 func (*UploadDocumentResponse) ProtoMessage() {}
 
 func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +3146,7 @@ func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UploadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UploadDocumentResponse) GetDocument() *Document {
@@ -2921,7 +3184,7 @@ type BatchUploadDocumentsRequest struct {
 
 func (x *BatchUploadDocumentsRequest) Reset() {
 	*x = BatchUploadDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3196,7 @@ func (x *BatchUploadDocumentsRequest) String() string {
 func (*BatchUploadDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchUploadDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3209,7 @@ func (x *BatchUploadDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUploadDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchUploadDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BatchUploadDocumentsRequest) GetParent() string {
@@ -2983,7 +3246,7 @@ type DocumentUpload struct {
 
 func (x *DocumentUpload) Reset() {
 	*x = DocumentUpload{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3258,7 @@ func (x *DocumentUpload) String() string {
 func (*DocumentUpload) ProtoMessage() {}
 
 func (x *DocumentUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3271,7 @@ func (x *DocumentUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpload.ProtoReflect.Descriptor instead.
 func (*DocumentUpload) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DocumentUpload) GetSpec() *DocumentSpec {
@@ -3035,7 +3298,7 @@ type BatchUploadDocumentsResponse struct {
 
 func (x *BatchUploadDocumentsResponse) Reset() {
 	*x = BatchUploadDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3310,7 @@ func (x *BatchUploadDocumentsResponse) String() string {
 func (*BatchUploadDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchUploadDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3323,7 @@ func (x *BatchUploadDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchUploadDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchUploadDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BatchUploadDocumentsResponse) GetResults() []*UploadResult {
@@ -3085,7 +3348,7 @@ type UploadResult struct {
 
 func (x *UploadResult) Reset() {
 	*x = UploadResult{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3360,7 @@ func (x *UploadResult) String() string {
 func (*UploadResult) ProtoMessage() {}
 
 func (x *UploadResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3373,7 @@ func (x *UploadResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadResult.ProtoReflect.Descriptor instead.
 func (*UploadResult) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UploadResult) GetDocument() *Document {
@@ -3161,7 +3424,7 @@ type UploadError struct {
 
 func (x *UploadError) Reset() {
 	*x = UploadError{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3436,7 @@ func (x *UploadError) String() string {
 func (*UploadError) ProtoMessage() {}
 
 func (x *UploadError) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3449,7 @@ func (x *UploadError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadError.ProtoReflect.Descriptor instead.
 func (*UploadError) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UploadError) GetCode() int32 {
@@ -3243,7 +3506,7 @@ type UploadViolation struct {
 
 func (x *UploadViolation) Reset() {
 	*x = UploadViolation{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3518,7 @@ func (x *UploadViolation) String() string {
 func (*UploadViolation) ProtoMessage() {}
 
 func (x *UploadViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3531,7 @@ func (x *UploadViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadViolation.ProtoReflect.Descriptor instead.
 func (*UploadViolation) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UploadViolation) GetField() string {
@@ -3297,7 +3560,7 @@ type AppendUploadRequest struct {
 
 func (x *AppendUploadRequest) Reset() {
 	*x = AppendUploadRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3572,7 @@ func (x *AppendUploadRequest) String() string {
 func (*AppendUploadRequest) ProtoMessage() {}
 
 func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3585,7 @@ func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadRequest.ProtoReflect.Descriptor instead.
 func (*AppendUploadRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AppendUploadRequest) GetUploadToken() string {
@@ -3350,7 +3613,7 @@ type AppendUploadResponse struct {
 
 func (x *AppendUploadResponse) Reset() {
 	*x = AppendUploadResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3362,7 +3625,7 @@ func (x *AppendUploadResponse) String() string {
 func (*AppendUploadResponse) ProtoMessage() {}
 
 func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3375,7 +3638,7 @@ func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadResponse.ProtoReflect.Descriptor instead.
 func (*AppendUploadResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AppendUploadResponse) GetUploadToken() string {
@@ -3402,7 +3665,7 @@ type GetDocumentRequest struct {
 
 func (x *GetDocumentRequest) Reset() {
 	*x = GetDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +3677,7 @@ func (x *GetDocumentRequest) String() string {
 func (*GetDocumentRequest) ProtoMessage() {}
 
 func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +3690,7 @@ func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetDocumentRequest) GetName() string {
@@ -3446,7 +3709,7 @@ type GetDocumentResponse struct {
 
 func (x *GetDocumentResponse) Reset() {
 	*x = GetDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3721,7 @@ func (x *GetDocumentResponse) String() string {
 func (*GetDocumentResponse) ProtoMessage() {}
 
 func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3734,7 @@ func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetDocumentResponse) GetDocument() *Document {
@@ -3536,7 +3799,7 @@ type ListDocumentsRequest struct {
 
 func (x *ListDocumentsRequest) Reset() {
 	*x = ListDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3811,7 @@ func (x *ListDocumentsRequest) String() string {
 func (*ListDocumentsRequest) ProtoMessage() {}
 
 func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3824,7 @@ func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*ListDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListDocumentsRequest) GetParent() string {
@@ -3737,7 +4000,7 @@ type ListDocumentsResponse struct {
 
 func (x *ListDocumentsResponse) Reset() {
 	*x = ListDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3749,7 +4012,7 @@ func (x *ListDocumentsResponse) String() string {
 func (*ListDocumentsResponse) ProtoMessage() {}
 
 func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3762,7 +4025,7 @@ func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*ListDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListDocumentsResponse) GetDocuments() []*Document {
@@ -3842,7 +4105,7 @@ type UpdateDocumentRequest struct {
 
 func (x *UpdateDocumentRequest) Reset() {
 	*x = UpdateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +4117,7 @@ func (x *UpdateDocumentRequest) String() string {
 func (*UpdateDocumentRequest) ProtoMessage() {}
 
 func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +4130,7 @@ func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateDocumentRequest) GetDocument() *Document {
@@ -3916,7 +4179,7 @@ type UpdateDocumentResponse struct {
 
 func (x *UpdateDocumentResponse) Reset() {
 	*x = UpdateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +4191,7 @@ func (x *UpdateDocumentResponse) String() string {
 func (*UpdateDocumentResponse) ProtoMessage() {}
 
 func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +4204,7 @@ func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpdateDocumentResponse) GetDocument() *Document {
@@ -3969,7 +4232,7 @@ type DeleteDocumentRequest struct {
 
 func (x *DeleteDocumentRequest) Reset() {
 	*x = DeleteDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4244,7 @@ func (x *DeleteDocumentRequest) String() string {
 func (*DeleteDocumentRequest) ProtoMessage() {}
 
 func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4257,7 @@ func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeleteDocumentRequest) GetName() string {
@@ -4025,7 +4288,7 @@ type BatchDeleteDocumentsRequest struct {
 
 func (x *BatchDeleteDocumentsRequest) Reset() {
 	*x = BatchDeleteDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4037,7 +4300,7 @@ func (x *BatchDeleteDocumentsRequest) String() string {
 func (*BatchDeleteDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4050,7 +4313,7 @@ func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BatchDeleteDocumentsRequest) GetParent() string {
@@ -4084,7 +4347,7 @@ type BatchDeleteDocumentsResponse struct {
 
 func (x *BatchDeleteDocumentsResponse) Reset() {
 	*x = BatchDeleteDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4359,7 @@ func (x *BatchDeleteDocumentsResponse) String() string {
 func (*BatchDeleteDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4372,7 @@ func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
@@ -4144,7 +4407,7 @@ type DocumentFilter struct {
 
 func (x *DocumentFilter) Reset() {
 	*x = DocumentFilter{}
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4156,7 +4419,7 @@ func (x *DocumentFilter) String() string {
 func (*DocumentFilter) ProtoMessage() {}
 
 func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4169,7 +4432,7 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DocumentFilter) GetFolder() string {
@@ -4253,7 +4516,7 @@ type BatchChangeDocumentsRequest struct {
 
 func (x *BatchChangeDocumentsRequest) Reset() {
 	*x = BatchChangeDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4265,7 +4528,7 @@ func (x *BatchChangeDocumentsRequest) String() string {
 func (*BatchChangeDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4278,7 +4541,7 @@ func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BatchChangeDocumentsRequest) GetParent() string {
@@ -4352,7 +4615,7 @@ type BatchChangeDocumentsResponse struct {
 
 func (x *BatchChangeDocumentsResponse) Reset() {
 	*x = BatchChangeDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4364,7 +4627,7 @@ func (x *BatchChangeDocumentsResponse) String() string {
 func (*BatchChangeDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4377,7 +4640,7 @@ func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
@@ -4419,7 +4682,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4694,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4707,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -4470,7 +4733,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4482,7 +4745,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4495,7 +4758,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -4518,7 +4781,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4530,7 +4793,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4543,7 +4806,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -4576,7 +4839,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4588,7 +4851,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +4864,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -4639,7 +4902,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[49]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4914,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[49]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4927,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{49}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -4766,7 +5029,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[50]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4778,7 +5041,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[50]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4791,7 +5054,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{50}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -4889,7 +5152,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[51]
+	mi := &file_granary_v1_document_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4901,7 +5164,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[51]
+	mi := &file_granary_v1_document_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4914,7 +5177,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{51}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -4963,7 +5226,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[52]
+	mi := &file_granary_v1_document_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5238,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[52]
+	mi := &file_granary_v1_document_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5251,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{52}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -5045,7 +5308,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[53]
+	mi := &file_granary_v1_document_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5320,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[53]
+	mi := &file_granary_v1_document_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5333,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{53}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -5131,7 +5394,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[54]
+	mi := &file_granary_v1_document_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5406,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[54]
+	mi := &file_granary_v1_document_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5419,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{54}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -5202,7 +5465,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[55]
+	mi := &file_granary_v1_document_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5214,7 +5477,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[55]
+	mi := &file_granary_v1_document_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5227,7 +5490,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{55}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -5503,7 +5766,27 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"R\n" +
 	"\x1cBatchUpdateDocumentsResponse\x122\n" +
-	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\"\xe9\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\"\xb6\x02\n" +
+	"\x14AnnounceFilesRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12<\n" +
+	"\x05files\x18\x02 \x03(\v2\x19.granary.v1.AnnouncedFileB\v\xbaH\b\x92\x01\x05\b\x01\x10\xe8\aR\x05files\x12<\n" +
+	"\x0fvacated_folders\x18\x03 \x03(\tB\x13\xbaH\x10\x92\x01\r\x10\xa0\x9c\x01\"\ar\x05\x10\x01\x18\x80 R\x0evacatedFolders\x12#\n" +
+	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\x12'\n" +
+	"\n" +
+	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x98\x01\n" +
+	"\rAnnouncedFile\x12\"\n" +
+	"\x06origin\x18\x01 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01\x18\x80 R\x06origin\x120\n" +
+	"\x06sha256\x18\x02 \x01(\tB\x18\xbaH\x15r\x132\x11^([0-9a-f]{64})?$R\x06sha256\x121\n" +
+	"\x0fprevious_origin\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x0epreviousOrigin\"h\n" +
+	"\x15AnnounceFilesResponse\x124\n" +
+	"\bfollowed\x18\x01 \x03(\v2\x18.granary.v1.FollowedRuleR\bfollowed\x12\x19\n" +
+	"\bno_rules\x18\x02 \x01(\bR\anoRules\"d\n" +
+	"\fFollowedRule\x12\x1f\n" +
+	"\vfrom_folder\x18\x01 \x01(\tR\n" +
+	"fromFolder\x12\x1b\n" +
+	"\tto_folder\x18\x02 \x01(\tR\btoFolder\x12\x16\n" +
+	"\x06copied\x18\x03 \x01(\bR\x06copied\"\xe9\x01\n" +
 	"\x1bBatchCancelDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12K\n" +
 	"\x05batch\x18\x02 \x01(\tB5\xbaH2r0\x10\x01\x18@2*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05batch\x12'\n" +
@@ -5770,12 +6053,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
-	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\x87\x14\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xea\x14\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchUpsertDocuments\x12'.granary.v1.BatchUpsertDocumentsRequest\x1a(.granary.v1.BatchUpsertDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
-	"\x14BatchUpdateDocuments\x12'.granary.v1.BatchUpdateDocumentsRequest\x1a(.granary.v1.BatchUpdateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
+	"\x14BatchUpdateDocuments\x12'.granary.v1.BatchUpdateDocumentsRequest\x1a(.granary.v1.BatchUpdateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12a\n" +
+	"\rAnnounceFiles\x12 .granary.v1.AnnounceFilesRequest\x1a!.granary.v1.AnnounceFilesResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
 	"\x0eUploadDocument\x12!.granary.v1.UploadDocumentRequest\x1a\".granary.v1.UploadDocumentResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x01(\x01\x12`\n" +
 	"\rImportRecords\x12 .granary.v1.ImportRecordsRequest\x1a!.granary.v1.ImportRecordsResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x010\x01\x12v\n" +
 	"\x14BatchUploadDocuments\x12'.granary.v1.BatchUploadDocumentsRequest\x1a(.granary.v1.BatchUploadDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12^\n" +
@@ -5812,7 +6096,7 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                    // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                      // 1: granary.v1.OnDuplicate
@@ -5841,231 +6125,239 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*MetadataUpdate)(nil),                // 24: granary.v1.MetadataUpdate
 	(*BatchUpdateDocumentsRequest)(nil),   // 25: granary.v1.BatchUpdateDocumentsRequest
 	(*BatchUpdateDocumentsResponse)(nil),  // 26: granary.v1.BatchUpdateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),   // 27: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil),  // 28: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),         // 29: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),        // 30: granary.v1.UploadDocumentResponse
-	(*BatchUploadDocumentsRequest)(nil),   // 31: granary.v1.BatchUploadDocumentsRequest
-	(*DocumentUpload)(nil),                // 32: granary.v1.DocumentUpload
-	(*BatchUploadDocumentsResponse)(nil),  // 33: granary.v1.BatchUploadDocumentsResponse
-	(*UploadResult)(nil),                  // 34: granary.v1.UploadResult
-	(*UploadError)(nil),                   // 35: granary.v1.UploadError
-	(*UploadViolation)(nil),               // 36: granary.v1.UploadViolation
-	(*AppendUploadRequest)(nil),           // 37: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),          // 38: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),            // 39: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),           // 40: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),          // 41: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),         // 42: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),         // 43: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),        // 44: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),         // 45: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),   // 46: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil),  // 47: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),                // 48: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),   // 49: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil),  // 50: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),         // 51: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),        // 52: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),      // 53: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),     // 54: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                         // 55: granary.v1.Chunk
-	(*ListChunksRequest)(nil),             // 56: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),            // 57: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),        // 58: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),       // 59: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),       // 60: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),      // 61: granary.v1.DownloadDocumentResponse
-	nil,                                   // 62: granary.v1.Document.MetadataEntry
-	nil,                                   // 63: granary.v1.Document.TypedMetadataEntry
-	nil,                                   // 64: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                   // 65: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                   // 66: granary.v1.FileDocument.MetadataEntry
-	nil,                                   // 67: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                   // 68: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                   // 69: granary.v1.Record.MetadataEntry
-	nil,                                   // 70: granary.v1.Record.TypedMetadataEntry
-	nil,                                   // 71: granary.v1.MetadataUpdate.SetMetadataEntry
-	nil,                                   // 72: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                   // 73: granary.v1.UploadError.MetadataEntry
-	nil,                                   // 74: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                   // 75: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),         // 76: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),                // 77: granary.v1.ChunkingConfig
-	(*structpb.Struct)(nil),               // 78: google.protobuf.Struct
-	(*AccessRule)(nil),                    // 79: granary.v1.AccessRule
-	(*Verification)(nil),                  // 80: granary.v1.Verification
-	(*durationpb.Duration)(nil),           // 81: google.protobuf.Duration
-	(*TableReading)(nil),                  // 82: granary.v1.TableReading
-	(ListOrder)(0),                        // 83: granary.v1.ListOrder
-	(*UnknownKey)(nil),                    // 84: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),         // 85: google.protobuf.FieldMask
-	(*AccessRuleEdit)(nil),                // 86: granary.v1.AccessRuleEdit
-	(*AccessEffect)(nil),                  // 87: granary.v1.AccessEffect
-	(*Link)(nil),                          // 88: granary.v1.Link
-	(*Figure)(nil),                        // 89: granary.v1.Figure
-	(*TimeRange)(nil),                     // 90: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),          // 91: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),          // 92: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),               // 93: granary.v1.GetImageRequest
-	(*DeclareTableRequest)(nil),           // 94: granary.v1.DeclareTableRequest
-	(*ListTableDeclarationsRequest)(nil),  // 95: granary.v1.ListTableDeclarationsRequest
-	(*ImportRecordsResponse)(nil),         // 96: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                 // 97: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),         // 98: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),              // 99: granary.v1.GetImageResponse
-	(*DeclareTableResponse)(nil),          // 100: granary.v1.DeclareTableResponse
-	(*ListTableDeclarationsResponse)(nil), // 101: granary.v1.ListTableDeclarationsResponse
+	(*AnnounceFilesRequest)(nil),          // 27: granary.v1.AnnounceFilesRequest
+	(*AnnouncedFile)(nil),                 // 28: granary.v1.AnnouncedFile
+	(*AnnounceFilesResponse)(nil),         // 29: granary.v1.AnnounceFilesResponse
+	(*FollowedRule)(nil),                  // 30: granary.v1.FollowedRule
+	(*BatchCancelDocumentsRequest)(nil),   // 31: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil),  // 32: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),         // 33: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),        // 34: granary.v1.UploadDocumentResponse
+	(*BatchUploadDocumentsRequest)(nil),   // 35: granary.v1.BatchUploadDocumentsRequest
+	(*DocumentUpload)(nil),                // 36: granary.v1.DocumentUpload
+	(*BatchUploadDocumentsResponse)(nil),  // 37: granary.v1.BatchUploadDocumentsResponse
+	(*UploadResult)(nil),                  // 38: granary.v1.UploadResult
+	(*UploadError)(nil),                   // 39: granary.v1.UploadError
+	(*UploadViolation)(nil),               // 40: granary.v1.UploadViolation
+	(*AppendUploadRequest)(nil),           // 41: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),          // 42: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),            // 43: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),           // 44: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),          // 45: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),         // 46: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),         // 47: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),        // 48: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),         // 49: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),   // 50: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil),  // 51: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),                // 52: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),   // 53: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil),  // 54: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),         // 55: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),        // 56: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),      // 57: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),     // 58: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                         // 59: granary.v1.Chunk
+	(*ListChunksRequest)(nil),             // 60: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),            // 61: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),        // 62: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),       // 63: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),       // 64: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),      // 65: granary.v1.DownloadDocumentResponse
+	nil,                                   // 66: granary.v1.Document.MetadataEntry
+	nil,                                   // 67: granary.v1.Document.TypedMetadataEntry
+	nil,                                   // 68: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                   // 69: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                   // 70: granary.v1.FileDocument.MetadataEntry
+	nil,                                   // 71: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                   // 72: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                   // 73: granary.v1.Record.MetadataEntry
+	nil,                                   // 74: granary.v1.Record.TypedMetadataEntry
+	nil,                                   // 75: granary.v1.MetadataUpdate.SetMetadataEntry
+	nil,                                   // 76: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                   // 77: granary.v1.UploadError.MetadataEntry
+	nil,                                   // 78: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                   // 79: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),         // 80: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),                // 81: granary.v1.ChunkingConfig
+	(*structpb.Struct)(nil),               // 82: google.protobuf.Struct
+	(*AccessRule)(nil),                    // 83: granary.v1.AccessRule
+	(*Verification)(nil),                  // 84: granary.v1.Verification
+	(*durationpb.Duration)(nil),           // 85: google.protobuf.Duration
+	(*TableReading)(nil),                  // 86: granary.v1.TableReading
+	(ListOrder)(0),                        // 87: granary.v1.ListOrder
+	(*UnknownKey)(nil),                    // 88: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),         // 89: google.protobuf.FieldMask
+	(*AccessRuleEdit)(nil),                // 90: granary.v1.AccessRuleEdit
+	(*AccessEffect)(nil),                  // 91: granary.v1.AccessEffect
+	(*Link)(nil),                          // 92: granary.v1.Link
+	(*Figure)(nil),                        // 93: granary.v1.Figure
+	(*TimeRange)(nil),                     // 94: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 95: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 96: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 97: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 98: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 99: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 100: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 101: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 102: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 103: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 104: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 105: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	76,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	80,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
 	7,   // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
 	6,   // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
-	76,  // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	80,  // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,   // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
 	8,   // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	62,  // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	76,  // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	76,  // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	76,  // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	76,  // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	63,  // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	66,  // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	80,  // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	80,  // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	80,  // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	80,  // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	67,  // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
 	2,   // 12: granary.v1.Document.reader_state:type_name -> granary.v1.ReaderState
 	8,   // 13: granary.v1.Document.reader_error:type_name -> granary.v1.DocumentError
-	77,  // 14: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	78,  // 15: granary.v1.Document.record:type_name -> google.protobuf.Struct
-	79,  // 16: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	76,  // 17: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	80,  // 18: granary.v1.Document.verification:type_name -> granary.v1.Verification
-	64,  // 19: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	81,  // 14: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	82,  // 15: granary.v1.Document.record:type_name -> google.protobuf.Struct
+	83,  // 16: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	80,  // 17: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	84,  // 18: granary.v1.Document.verification:type_name -> granary.v1.Verification
+	68,  // 19: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
 	1,   // 20: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	77,  // 21: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	76,  // 22: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	81,  // 23: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	65,  // 24: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	79,  // 25: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	76,  // 26: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	80,  // 27: granary.v1.DocumentSpec.verification:type_name -> granary.v1.Verification
+	81,  // 21: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	80,  // 22: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	85,  // 23: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	69,  // 24: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	83,  // 25: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	80,  // 26: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	84,  // 27: granary.v1.DocumentSpec.verification:type_name -> granary.v1.Verification
 	11,  // 28: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
 	13,  // 29: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
 	14,  // 30: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
 	10,  // 31: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
 	17,  // 32: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	66,  // 33: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	67,  // 34: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	77,  // 35: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	68,  // 36: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	78,  // 37: granary.v1.Record.fields:type_name -> google.protobuf.Struct
+	70,  // 33: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	71,  // 34: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	81,  // 35: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	72,  // 36: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	82,  // 37: granary.v1.Record.fields:type_name -> google.protobuf.Struct
 	20,  // 38: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
-	69,  // 39: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
-	70,  // 40: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
-	76,  // 41: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
-	79,  // 42: granary.v1.Record.access:type_name -> granary.v1.AccessRule
+	73,  // 39: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
+	74,  // 40: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
+	80,  // 41: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
+	83,  // 42: granary.v1.Record.access:type_name -> granary.v1.AccessRule
 	13,  // 43: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
 	3,   // 44: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
 	19,  // 45: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
-	82,  // 46: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
+	86,  // 46: granary.v1.BatchUpsertDocumentsRequest.reading:type_name -> granary.v1.TableReading
 	21,  // 47: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	71,  // 48: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	75,  // 48: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
 	24,  // 49: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
 	21,  // 50: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	72,  // 51: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	11,  // 52: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	10,  // 53: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	32,  // 54: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
-	11,  // 55: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
-	34,  // 56: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
-	10,  // 57: granary.v1.UploadResult.document:type_name -> granary.v1.Document
-	35,  // 58: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
-	73,  // 59: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
-	36,  // 60: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
-	10,  // 61: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 62: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	83,  // 63: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	2,   // 64: granary.v1.ListDocumentsRequest.reader_state:type_name -> granary.v1.ReaderState
-	10,  // 65: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	74,  // 66: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	84,  // 67: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	82,  // 68: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
-	9,   // 69: granary.v1.ListDocumentsResponse.reprocessing_cost:type_name -> granary.v1.ReprocessingCost
-	10,  // 70: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	85,  // 71: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	86,  // 72: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
-	10,  // 73: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	87,  // 74: granary.v1.UpdateDocumentResponse.effect:type_name -> granary.v1.AccessEffect
-	0,   // 75: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	2,   // 76: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
-	48,  // 77: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	4,   // 78: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	75,  // 79: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	10,  // 80: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	77,  // 81: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	10,  // 82: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	88,  // 83: granary.v1.Chunk.links:type_name -> granary.v1.Link
-	89,  // 84: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	90,  // 85: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	55,  // 86: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	5,   // 87: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	5,   // 88: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	6,   // 89: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 90: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 91: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 92: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 93: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,   // 94: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	12,  // 95: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	16,  // 96: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	22,  // 97: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	25,  // 98: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	29,  // 99: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	91,  // 100: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	31,  // 101: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	37,  // 102: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	39,  // 103: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	41,  // 104: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	43,  // 105: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	45,  // 106: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	46,  // 107: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	49,  // 108: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	51,  // 109: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	27,  // 110: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	53,  // 111: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	56,  // 112: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	58,  // 113: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	92,  // 114: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	93,  // 115: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	60,  // 116: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	94,  // 117: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
-	95,  // 118: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
-	15,  // 119: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	18,  // 120: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	23,  // 121: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	26,  // 122: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	30,  // 123: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	96,  // 124: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	33,  // 125: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	38,  // 126: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	40,  // 127: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	42,  // 128: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	44,  // 129: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	97,  // 130: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	47,  // 131: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	50,  // 132: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	52,  // 133: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	28,  // 134: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	54,  // 135: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	57,  // 136: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	59,  // 137: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	98,  // 138: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	99,  // 139: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	61,  // 140: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	100, // 141: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
-	101, // 142: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
-	119, // [119:143] is the sub-list for method output_type
-	95,  // [95:119] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	28,  // 51: granary.v1.AnnounceFilesRequest.files:type_name -> granary.v1.AnnouncedFile
+	30,  // 52: granary.v1.AnnounceFilesResponse.followed:type_name -> granary.v1.FollowedRule
+	76,  // 53: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	11,  // 54: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	10,  // 55: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	36,  // 56: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
+	11,  // 57: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
+	38,  // 58: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
+	10,  // 59: granary.v1.UploadResult.document:type_name -> granary.v1.Document
+	39,  // 60: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
+	77,  // 61: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
+	40,  // 62: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
+	10,  // 63: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 64: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	87,  // 65: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	2,   // 66: granary.v1.ListDocumentsRequest.reader_state:type_name -> granary.v1.ReaderState
+	10,  // 67: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	78,  // 68: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	88,  // 69: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	86,  // 70: granary.v1.ListDocumentsResponse.reading:type_name -> granary.v1.TableReading
+	9,   // 71: granary.v1.ListDocumentsResponse.reprocessing_cost:type_name -> granary.v1.ReprocessingCost
+	10,  // 72: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	89,  // 73: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	90,  // 74: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	10,  // 75: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	91,  // 76: granary.v1.UpdateDocumentResponse.effect:type_name -> granary.v1.AccessEffect
+	0,   // 77: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	2,   // 78: granary.v1.DocumentFilter.reader_state:type_name -> granary.v1.ReaderState
+	52,  // 79: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	4,   // 80: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	79,  // 81: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	10,  // 82: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	81,  // 83: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	10,  // 84: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	92,  // 85: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	93,  // 86: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	94,  // 87: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	59,  // 88: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	5,   // 89: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	5,   // 90: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	6,   // 91: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 92: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 93: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 94: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 95: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,   // 96: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	12,  // 97: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	16,  // 98: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	22,  // 99: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	25,  // 100: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27,  // 101: granary.v1.DocumentService.AnnounceFiles:input_type -> granary.v1.AnnounceFilesRequest
+	33,  // 102: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	95,  // 103: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	35,  // 104: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	41,  // 105: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	43,  // 106: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	45,  // 107: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	47,  // 108: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	49,  // 109: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	50,  // 110: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	53,  // 111: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	55,  // 112: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	31,  // 113: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	57,  // 114: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	60,  // 115: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	62,  // 116: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	96,  // 117: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	97,  // 118: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	64,  // 119: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	98,  // 120: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	99,  // 121: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	15,  // 122: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	18,  // 123: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	23,  // 124: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	26,  // 125: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	29,  // 126: granary.v1.DocumentService.AnnounceFiles:output_type -> granary.v1.AnnounceFilesResponse
+	34,  // 127: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	100, // 128: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	37,  // 129: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	42,  // 130: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	44,  // 131: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	46,  // 132: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	48,  // 133: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	101, // 134: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	51,  // 135: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	54,  // 136: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	56,  // 137: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	32,  // 138: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	58,  // 139: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	61,  // 140: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	63,  // 141: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	102, // 142: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	103, // 143: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	65,  // 144: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	104, // 145: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	105, // 146: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	122, // [122:147] is the sub-list for method output_type
+	97,  // [97:122] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -6102,11 +6394,11 @@ func file_granary_v1_document_proto_init() {
 		(*CreateDocumentRequest_File)(nil),
 		(*CreateDocumentRequest_Chunks)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[23].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[27].OneofWrappers = []any{
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[50].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[54].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -6117,7 +6409,7 @@ func file_granary_v1_document_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   70,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

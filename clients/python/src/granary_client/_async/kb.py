@@ -18,6 +18,7 @@ from .._sources import PART, Added, Item, Metadata, Source, batches, describe, i
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, FailedPrecondition, GranaryError, Unimplemented
+from .announce import announce
 from .ask import AsyncAsking
 from .body_limit import in_halves, upload_parts
 from .each import each
@@ -97,6 +98,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
             return True
 
         concurrency = concurrency if at_once is None else at_once
+        await announce(self._api, self.id, what)
         await each(batches(what), together, concurrency)
         await each([item for item in what if item.source not in added], one, concurrency)
         if fatal:

@@ -18,6 +18,7 @@ from .._sources import PART, Added, Item, Metadata, Source, batches, describe, i
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, FailedPrecondition, GranaryError, Unimplemented
+from .announce import announce
 from .ask import Asking
 from .body_limit import in_halves, upload_parts
 from .each import each
@@ -97,6 +98,7 @@ class KnowledgeBase(Asking, Images, Records):
             return True
 
         concurrency = concurrency if at_once is None else at_once
+        announce(self._api, self.id, what)
         each(batches(what), together, concurrency)
         each([item for item in what if item.source not in added], one, concurrency)
         if fatal:

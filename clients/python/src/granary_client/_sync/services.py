@@ -303,6 +303,14 @@ class DocumentService:
         """
         return self._connection.call("granary.v1.DocumentService/BatchUpdateDocuments", request, v1.BatchUpdateDocumentsResponse, timeout)
 
+    def announce_files(self, request: v1.AnnounceFilesRequest, *, timeout: float | None = None) -> v1.AnnounceFilesResponse:
+        """Announces the files of a folder before they are added or moved. If they are a known tree under
+        another path, the rules of its folders follow it, so that no file is ever open. The CLI, the
+        console and the client libraries call this by themselves. Errors: PERMISSION_DENIED
+        (ALL_DOCUMENTS_REQUIRED) if a rule would also cover other documents at its new path.
+        """
+        return self._connection.call("granary.v1.DocumentService/AnnounceFiles", request, v1.AnnounceFilesResponse, timeout)
+
     def upload_document(self, requests: Iterable[v1.UploadDocumentRequest], *, timeout: float | None = None) -> v1.UploadDocumentResponse:
         """Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
         in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.

@@ -519,6 +519,52 @@ class BatchUpdateDocumentsResponse(Message):
     results: list[RecordResult] = []
 
 
+class AnnounceFilesRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    parent: str = ""
+    # Announce a larger tree in several calls, in the order of its paths, before you send any file.
+    files: list[AnnouncedFile] = []
+    # The folders above each previous_origin that are gone, or have none of their earlier files.
+    vacated_folders: list[str] = []
+    # Returns the result without changing anything.
+    validate_only: bool = False
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class AnnouncedFile(Message):
+    """A file that is about to be added or moved."""
+
+    # The origin that its document will have.
+    origin: str = ""
+    # The SHA-256 hash of its content, in lower-case hexadecimal. Empty if that is unknown.
+    sha256: str = ""
+    # The present origin of its document, if you are going to move that.
+    previous_origin: str = ""
+
+
+class AnnounceFilesResponse(Message):
+    """The response of the method with this name."""
+
+    # The rules that have followed the files, of those that the caller passes.
+    followed: list[FollowedRule] = []
+    # The knowledge base uses no access rules, so you need not announce the remaining files.
+    no_rules: bool = False
+
+
+class FollowedRule(Message):
+    """The rule of a folder that has followed its files to another path."""
+
+    # The path that had the rule, and keeps it.
+    from_folder: str = ""
+    # The path that has got it.
+    to_folder: str = ""
+    # Whether the files were recognized as copies. The response then also has a warning.
+    copied: bool = False
+
+
 class BatchCancelDocumentsRequest(Message):
     """The request of the method with this name."""
 

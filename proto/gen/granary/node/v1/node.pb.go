@@ -1248,6 +1248,113 @@ func (x *Principals) GetPrincipals() []string {
 	return nil
 }
 
+// Lets the rules of folders follow their files.
+type FollowFolders struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From a client.
+	Announced *v1.AnnounceFilesRequest `protobuf:"bytes,1,opt,name=announced,proto3" json:"announced,omitempty"`
+	// From a connector's run: the folders that have another path in its source.
+	Renamed       []*RenamedFolder `protobuf:"bytes,2,rep,name=renamed,proto3" json:"renamed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowFolders) Reset() {
+	*x = FollowFolders{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowFolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowFolders) ProtoMessage() {}
+
+func (x *FollowFolders) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowFolders.ProtoReflect.Descriptor instead.
+func (*FollowFolders) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FollowFolders) GetAnnounced() *v1.AnnounceFilesRequest {
+	if x != nil {
+		return x.Announced
+	}
+	return nil
+}
+
+func (x *FollowFolders) GetRenamed() []*RenamedFolder {
+	if x != nil {
+		return x.Renamed
+	}
+	return nil
+}
+
+type RenamedFolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FromFolder    string                 `protobuf:"bytes,1,opt,name=from_folder,json=fromFolder,proto3" json:"from_folder,omitempty"`
+	ToFolder      string                 `protobuf:"bytes,2,opt,name=to_folder,json=toFolder,proto3" json:"to_folder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenamedFolder) Reset() {
+	*x = RenamedFolder{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenamedFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenamedFolder) ProtoMessage() {}
+
+func (x *RenamedFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenamedFolder.ProtoReflect.Descriptor instead.
+func (*RenamedFolder) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RenamedFolder) GetFromFolder() string {
+	if x != nil {
+		return x.FromFolder
+	}
+	return ""
+}
+
+func (x *RenamedFolder) GetToFolder() string {
+	if x != nil {
+		return x.ToFolder
+	}
+	return ""
+}
+
 // Precedes the creation of a knowledge base. It ends the grants that somebody else's deleted one has left.
 type ClaimName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1260,7 +1367,7 @@ type ClaimName struct {
 
 func (x *ClaimName) Reset() {
 	*x = ClaimName{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1379,7 @@ func (x *ClaimName) String() string {
 func (*ClaimName) ProtoMessage() {}
 
 func (x *ClaimName) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1392,7 @@ func (x *ClaimName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimName.ProtoReflect.Descriptor instead.
 func (*ClaimName) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClaimName) GetId() string {
@@ -1319,7 +1426,7 @@ type CheckVisible struct {
 
 func (x *CheckVisible) Reset() {
 	*x = CheckVisible{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1438,7 @@ func (x *CheckVisible) String() string {
 func (*CheckVisible) ProtoMessage() {}
 
 func (x *CheckVisible) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1451,7 @@ func (x *CheckVisible) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckVisible.ProtoReflect.Descriptor instead.
 func (*CheckVisible) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckVisible) GetDocumentIds() []string {
@@ -1363,7 +1470,7 @@ type Visible struct {
 
 func (x *Visible) Reset() {
 	*x = Visible{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1482,7 @@ func (x *Visible) String() string {
 func (*Visible) ProtoMessage() {}
 
 func (x *Visible) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1495,7 @@ func (x *Visible) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Visible.ProtoReflect.Descriptor instead.
 func (*Visible) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Visible) GetDocumentIds() []string {
@@ -1415,7 +1522,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1534,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1547,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Error) GetCode() int32 {
@@ -1495,7 +1602,7 @@ type FieldViolation struct {
 
 func (x *FieldViolation) Reset() {
 	*x = FieldViolation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1614,7 @@ func (x *FieldViolation) String() string {
 func (*FieldViolation) ProtoMessage() {}
 
 func (x *FieldViolation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1627,7 @@ func (x *FieldViolation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldViolation.ProtoReflect.Descriptor instead.
 func (*FieldViolation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FieldViolation) GetField() string {
@@ -1561,7 +1668,7 @@ type SourceRef struct {
 
 func (x *SourceRef) Reset() {
 	*x = SourceRef{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1680,7 @@ func (x *SourceRef) String() string {
 func (*SourceRef) ProtoMessage() {}
 
 func (x *SourceRef) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1693,7 @@ func (x *SourceRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceRef.ProtoReflect.Descriptor instead.
 func (*SourceRef) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SourceRef) GetBlob() string {
@@ -1675,7 +1782,7 @@ type AddDocument struct {
 
 func (x *AddDocument) Reset() {
 	*x = AddDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1794,7 @@ func (x *AddDocument) String() string {
 func (*AddDocument) ProtoMessage() {}
 
 func (x *AddDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1807,7 @@ func (x *AddDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocument.ProtoReflect.Descriptor instead.
 func (*AddDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddDocument) GetSpec() *v1.DocumentSpec {
@@ -1756,7 +1863,7 @@ type AddDocuments struct {
 
 func (x *AddDocuments) Reset() {
 	*x = AddDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1875,7 @@ func (x *AddDocuments) String() string {
 func (*AddDocuments) ProtoMessage() {}
 
 func (x *AddDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1888,7 @@ func (x *AddDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocuments.ProtoReflect.Descriptor instead.
 func (*AddDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddDocuments) GetDocuments() []*AddDocument {
@@ -1812,7 +1919,7 @@ type UpsertDocuments struct {
 
 func (x *UpsertDocuments) Reset() {
 	*x = UpsertDocuments{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1824,7 +1931,7 @@ func (x *UpsertDocuments) String() string {
 func (*UpsertDocuments) ProtoMessage() {}
 
 func (x *UpsertDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1837,7 +1944,7 @@ func (x *UpsertDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpsertDocuments.ProtoReflect.Descriptor instead.
 func (*UpsertDocuments) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpsertDocuments) GetDocuments() []*AddDocument {
@@ -1875,7 +1982,7 @@ type RecordResults struct {
 
 func (x *RecordResults) Reset() {
 	*x = RecordResults{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +1994,7 @@ func (x *RecordResults) String() string {
 func (*RecordResults) ProtoMessage() {}
 
 func (x *RecordResults) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +2007,7 @@ func (x *RecordResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordResults.ProtoReflect.Descriptor instead.
 func (*RecordResults) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RecordResults) GetResults() []*v1.RecordResult {
@@ -1943,7 +2050,7 @@ type AddEach struct {
 
 func (x *AddEach) Reset() {
 	*x = AddEach{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2062,7 @@ func (x *AddEach) String() string {
 func (*AddEach) ProtoMessage() {}
 
 func (x *AddEach) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2075,7 @@ func (x *AddEach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEach.ProtoReflect.Descriptor instead.
 func (*AddEach) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AddEach) GetDocuments() []*AddDocument {
@@ -1995,7 +2102,7 @@ type AddEachResults struct {
 
 func (x *AddEachResults) Reset() {
 	*x = AddEachResults{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2114,7 @@ func (x *AddEachResults) String() string {
 func (*AddEachResults) ProtoMessage() {}
 
 func (x *AddEachResults) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2127,7 @@ func (x *AddEachResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEachResults.ProtoReflect.Descriptor instead.
 func (*AddEachResults) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddEachResults) GetResults() []*AddEachResult {
@@ -2040,7 +2147,7 @@ type AddEachResult struct {
 
 func (x *AddEachResult) Reset() {
 	*x = AddEachResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2159,7 @@ func (x *AddEachResult) String() string {
 func (*AddEachResult) ProtoMessage() {}
 
 func (x *AddEachResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2172,7 @@ func (x *AddEachResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddEachResult.ProtoReflect.Descriptor instead.
 func (*AddEachResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AddEachResult) GetAdded() *AddDocumentResult {
@@ -2096,7 +2203,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2215,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2228,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DropFile) GetFile() string {
@@ -2160,7 +2267,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2279,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2292,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -2243,7 +2350,7 @@ type SyncItem struct {
 
 func (x *SyncItem) Reset() {
 	*x = SyncItem{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2362,7 @@ func (x *SyncItem) String() string {
 func (*SyncItem) ProtoMessage() {}
 
 func (x *SyncItem) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2375,7 @@ func (x *SyncItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncItem.ProtoReflect.Descriptor instead.
 func (*SyncItem) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SyncItem) GetDocument() *AddDocument {
@@ -2331,7 +2438,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2450,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2463,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -2393,7 +2500,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2512,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2525,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -2462,7 +2569,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2581,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2594,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -2557,7 +2664,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2676,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2689,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -2643,7 +2750,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2762,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2775,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -2681,7 +2788,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2800,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2813,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -2732,7 +2839,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2851,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2864,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -2808,7 +2915,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2927,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +2940,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -2906,7 +3013,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3025,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3038,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -2976,7 +3083,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3095,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3108,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -3035,7 +3142,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3154,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3167,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EndImport) GetUid() string {
@@ -3081,7 +3188,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3200,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3213,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -3134,7 +3241,7 @@ type RecordDeclined struct {
 
 func (x *RecordDeclined) Reset() {
 	*x = RecordDeclined{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3146,7 +3253,7 @@ func (x *RecordDeclined) String() string {
 func (*RecordDeclined) ProtoMessage() {}
 
 func (x *RecordDeclined) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3159,7 +3266,7 @@ func (x *RecordDeclined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordDeclined.ProtoReflect.Descriptor instead.
 func (*RecordDeclined) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RecordDeclined) GetQuestion() string {
@@ -3180,7 +3287,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3299,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3312,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -3233,7 +3340,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3352,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3365,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -3283,7 +3390,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3295,7 +3402,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3308,7 +3415,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 type KnowledgeBaseCall struct {
@@ -3356,6 +3463,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_CheckVisible
 	//	*KnowledgeBaseCall_CheckReplacedText
 	//	*KnowledgeBaseCall_CountAllowed
+	//	*KnowledgeBaseCall_FollowFolders
 	//	*KnowledgeBaseCall_ListFolders
 	//	*KnowledgeBaseCall_SetFolderAccess
 	//	*KnowledgeBaseCall_FindDenied
@@ -3445,7 +3553,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3457,7 +3565,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3578,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -3798,6 +3906,15 @@ func (x *KnowledgeBaseCall) GetCountAllowed() *CountAllowed {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_CountAllowed); ok {
 			return x.CountAllowed
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetFollowFolders() *FollowFolders {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_FollowFolders); ok {
+			return x.FollowFolders
 		}
 	}
 	return nil
@@ -4675,6 +4792,10 @@ type KnowledgeBaseCall_CountAllowed struct {
 	CountAllowed *CountAllowed `protobuf:"bytes,812,opt,name=count_allowed,json=countAllowed,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_FollowFolders struct {
+	FollowFolders *FollowFolders `protobuf:"bytes,850,opt,name=follow_folders,json=followFolders,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ListFolders struct {
 	ListFolders *v1.ListFoldersRequest `protobuf:"bytes,813,opt,name=list_folders,json=listFolders,proto3,oneof"`
 }
@@ -5068,6 +5189,8 @@ func (*KnowledgeBaseCall_CheckReplacedText) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_CountAllowed) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_FollowFolders) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_ListFolders) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_SetFolderAccess) isKnowledgeBaseCall_Operation() {}
@@ -5244,7 +5367,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +5379,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +5392,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -5300,7 +5423,7 @@ type ListTables struct {
 
 func (x *ListTables) Reset() {
 	*x = ListTables{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5435,7 @@ func (x *ListTables) String() string {
 func (*ListTables) ProtoMessage() {}
 
 func (x *ListTables) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5448,7 @@ func (x *ListTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTables.ProtoReflect.Descriptor instead.
 func (*ListTables) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListTables) GetRequest() *v1.ListTablesRequest {
@@ -5361,7 +5484,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +5496,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +5509,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -5427,7 +5550,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5562,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5575,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -5495,7 +5618,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5630,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5643,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -5558,7 +5681,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5693,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5706,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -5634,7 +5757,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5769,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5782,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Use) GetUid() string {
@@ -5783,6 +5906,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_AccessExplanation
 	//	*KnowledgeBaseReply_Visible
 	//	*KnowledgeBaseReply_AllowedCount
+	//	*KnowledgeBaseReply_FollowedFolders
 	//	*KnowledgeBaseReply_Folders
 	//	*KnowledgeBaseReply_Folder
 	//	*KnowledgeBaseReply_Denied
@@ -5852,7 +5976,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +5988,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +6001,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -6127,6 +6251,15 @@ func (x *KnowledgeBaseReply) GetAllowedCount() int64 {
 		}
 	}
 	return 0
+}
+
+func (x *KnowledgeBaseReply) GetFollowedFolders() *v1.AnnounceFilesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_FollowedFolders); ok {
+			return x.FollowedFolders
+		}
+	}
+	return nil
 }
 
 func (x *KnowledgeBaseReply) GetFolders() *v1.ListFoldersResponse {
@@ -6717,6 +6850,10 @@ type KnowledgeBaseReply_AllowedCount struct {
 	AllowedCount int64 `protobuf:"varint,812,opt,name=allowed_count,json=allowedCount,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_FollowedFolders struct {
+	FollowedFolders *v1.AnnounceFilesResponse `protobuf:"bytes,850,opt,name=followed_folders,json=followedFolders,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Folders struct {
 	Folders *v1.ListFoldersResponse `protobuf:"bytes,813,opt,name=folders,proto3,oneof"`
 }
@@ -6963,6 +7100,8 @@ func (*KnowledgeBaseReply_Visible) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_AllowedCount) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_FollowedFolders) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Folders) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Folder) isKnowledgeBaseReply_Result() {}
@@ -7086,7 +7225,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7098,7 +7237,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7111,7 +7250,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -7191,7 +7330,7 @@ type AddressPeriod struct {
 
 func (x *AddressPeriod) Reset() {
 	*x = AddressPeriod{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7203,7 +7342,7 @@ func (x *AddressPeriod) String() string {
 func (*AddressPeriod) ProtoMessage() {}
 
 func (x *AddressPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7216,7 +7355,7 @@ func (x *AddressPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressPeriod.ProtoReflect.Descriptor instead.
 func (*AddressPeriod) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AddressPeriod) GetAddress() string {
@@ -7258,7 +7397,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7270,7 +7409,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7283,7 +7422,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -7317,7 +7456,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7329,7 +7468,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7342,7 +7481,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -7385,7 +7524,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7536,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7549,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -7444,7 +7583,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +7595,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +7608,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -7497,7 +7636,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7648,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7661,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -7574,7 +7713,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7586,7 +7725,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7599,7 +7738,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -7726,7 +7865,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7738,7 +7877,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7751,7 +7890,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -7867,7 +8006,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7879,7 +8018,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7892,7 +8031,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Author) GetIsAdmin() bool {
@@ -7927,7 +8066,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7939,7 +8078,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7952,7 +8091,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -7981,7 +8120,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8132,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8145,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -8040,7 +8179,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8191,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8204,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -8093,7 +8232,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8105,7 +8244,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8118,7 +8257,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -8148,7 +8287,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8160,7 +8299,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8173,7 +8312,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -8209,7 +8348,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8221,7 +8360,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8234,7 +8373,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SignInCandidate) GetSubject() string {
@@ -8304,7 +8443,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8316,7 +8455,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8329,7 +8468,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -8417,7 +8556,7 @@ type CodeProof struct {
 
 func (x *CodeProof) Reset() {
 	*x = CodeProof{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8429,7 +8568,7 @@ func (x *CodeProof) String() string {
 func (*CodeProof) ProtoMessage() {}
 
 func (x *CodeProof) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8442,7 +8581,7 @@ func (x *CodeProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeProof.ProtoReflect.Descriptor instead.
 func (*CodeProof) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CodeProof) GetSecondFactor() string {
@@ -8480,7 +8619,7 @@ type SecondFactorChange struct {
 
 func (x *SecondFactorChange) Reset() {
 	*x = SecondFactorChange{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8492,7 +8631,7 @@ func (x *SecondFactorChange) String() string {
 func (*SecondFactorChange) ProtoMessage() {}
 
 func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8505,7 +8644,7 @@ func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondFactorChange.ProtoReflect.Descriptor instead.
 func (*SecondFactorChange) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SecondFactorChange) GetId() string {
@@ -8539,7 +8678,7 @@ type RefundSignIn struct {
 
 func (x *RefundSignIn) Reset() {
 	*x = RefundSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8551,7 +8690,7 @@ func (x *RefundSignIn) String() string {
 func (*RefundSignIn) ProtoMessage() {}
 
 func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8564,7 +8703,7 @@ func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundSignIn.ProtoReflect.Descriptor instead.
 func (*RefundSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RefundSignIn) GetEmail() string {
@@ -8586,7 +8725,7 @@ type GetAccount struct {
 
 func (x *GetAccount) Reset() {
 	*x = GetAccount{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8598,7 +8737,7 @@ func (x *GetAccount) String() string {
 func (*GetAccount) ProtoMessage() {}
 
 func (x *GetAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8611,7 +8750,7 @@ func (x *GetAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccount.ProtoReflect.Descriptor instead.
 func (*GetAccount) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GetAccount) GetEmail() string {
@@ -8641,7 +8780,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8653,7 +8792,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8666,7 +8805,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RevokeSessions) GetRequest() *v1.RevokeSessionsRequest {
@@ -8700,7 +8839,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +8851,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +8864,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -8744,7 +8883,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8756,7 +8895,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8769,7 +8908,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EndSession) GetSession() string {
@@ -8792,7 +8931,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8804,7 +8943,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8817,7 +8956,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -8855,7 +8994,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8867,7 +9006,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8880,7 +9019,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -8951,7 +9090,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8963,7 +9102,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8976,7 +9115,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -9014,7 +9153,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9026,7 +9165,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9039,7 +9178,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -9080,7 +9219,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9092,7 +9231,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9105,7 +9244,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -9134,7 +9273,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9146,7 +9285,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9159,7 +9298,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -9193,7 +9332,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9205,7 +9344,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9218,7 +9357,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -9239,7 +9378,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9251,7 +9390,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9264,7 +9403,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -9300,7 +9439,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9312,7 +9451,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9325,7 +9464,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -9357,7 +9496,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9369,7 +9508,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9382,7 +9521,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -9439,7 +9578,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9451,7 +9590,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9464,7 +9603,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -9519,7 +9658,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9531,7 +9670,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9544,7 +9683,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -9647,7 +9786,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9659,7 +9798,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9672,7 +9811,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -9855,7 +9994,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9867,7 +10006,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9880,7 +10019,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -11494,7 +11633,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11506,7 +11645,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11519,7 +11658,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -11557,7 +11696,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11569,7 +11708,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11582,7 +11721,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -11637,7 +11776,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11649,7 +11788,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11662,7 +11801,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -11728,7 +11867,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11740,7 +11879,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11753,7 +11892,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -11790,7 +11929,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11802,7 +11941,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11815,7 +11954,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -11848,7 +11987,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11860,7 +11999,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11873,7 +12012,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -11907,7 +12046,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11919,7 +12058,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11932,7 +12071,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -11951,7 +12090,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11963,7 +12102,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11976,7 +12115,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -12000,7 +12139,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12012,7 +12151,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12025,7 +12164,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -12052,7 +12191,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12064,7 +12203,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12077,7 +12216,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -12098,7 +12237,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12110,7 +12249,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12123,7 +12262,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -12150,7 +12289,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12162,7 +12301,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12175,7 +12314,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -12202,7 +12341,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12214,7 +12353,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12227,7 +12366,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -12250,7 +12389,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12262,7 +12401,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12275,7 +12414,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -12320,7 +12459,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12332,7 +12471,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12345,7 +12484,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -12389,7 +12528,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12401,7 +12540,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12414,7 +12553,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -12449,7 +12588,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12461,7 +12600,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12474,7 +12613,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -12527,7 +12666,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12539,7 +12678,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12552,7 +12691,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -12654,7 +12793,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12666,7 +12805,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12679,7 +12818,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *TenantReply) GetLeftGroups() []string {
@@ -13433,7 +13572,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13445,7 +13584,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13458,7 +13597,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -13481,7 +13620,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13493,7 +13632,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13506,7 +13645,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -13532,7 +13671,7 @@ type RecordStorage struct {
 
 func (x *RecordStorage) Reset() {
 	*x = RecordStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13544,7 +13683,7 @@ func (x *RecordStorage) String() string {
 func (*RecordStorage) ProtoMessage() {}
 
 func (x *RecordStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13557,7 +13696,7 @@ func (x *RecordStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStorage.ProtoReflect.Descriptor instead.
 func (*RecordStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
 }
 
 // Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
@@ -13570,7 +13709,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13582,7 +13721,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13595,7 +13734,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -13617,7 +13756,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13629,7 +13768,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[117]
+	mi := &file_granary_node_v1_node_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13642,7 +13781,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -13682,7 +13821,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13694,7 +13833,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[118]
+	mi := &file_granary_node_v1_node_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13707,7 +13846,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{118}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -13781,7 +13920,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[119]
+	mi := &file_granary_node_v1_node_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13793,7 +13932,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[119]
+	mi := &file_granary_node_v1_node_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13806,7 +13945,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{119}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -13860,7 +13999,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[120]
+	mi := &file_granary_node_v1_node_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13872,7 +14011,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[120]
+	mi := &file_granary_node_v1_node_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13885,7 +14024,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{120}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -13957,7 +14096,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[121]
+	mi := &file_granary_node_v1_node_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13969,7 +14108,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[121]
+	mi := &file_granary_node_v1_node_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13982,7 +14121,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{121}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -14035,7 +14174,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[122]
+	mi := &file_granary_node_v1_node_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14047,7 +14186,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[122]
+	mi := &file_granary_node_v1_node_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14060,7 +14199,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{122}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -14144,7 +14283,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[123]
+	mi := &file_granary_node_v1_node_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14156,7 +14295,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[123]
+	mi := &file_granary_node_v1_node_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14169,7 +14308,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{123}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -14242,7 +14381,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[124]
+	mi := &file_granary_node_v1_node_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14254,7 +14393,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[124]
+	mi := &file_granary_node_v1_node_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14267,7 +14406,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{124}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -14406,7 +14545,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"Principals\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\tR\n" +
-	"principals\"X\n" +
+	"principals\"\x89\x01\n" +
+	"\rFollowFolders\x12>\n" +
+	"\tannounced\x18\x01 \x01(\v2 .granary.v1.AnnounceFilesRequestR\tannounced\x128\n" +
+	"\arenamed\x18\x02 \x03(\v2\x1e.granary.node.v1.RenamedFolderR\arenamed\"M\n" +
+	"\rRenamedFolder\x12\x1f\n" +
+	"\vfrom_folder\x18\x01 \x01(\tR\n" +
+	"fromFolder\x12\x1b\n" +
+	"\tto_folder\x18\x02 \x01(\tR\btoFolder\"X\n" +
 	"\tClaimName\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x1d\n" +
@@ -14561,7 +14707,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xc8C\n" +
+	"\x04Done\"\x92D\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -14605,7 +14751,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0eexplain_access\x18\xea\x01 \x01(\v2 .granary.v1.ExplainAccessRequestH\x00R\rexplainAccess\x12E\n" +
 	"\rcheck_visible\x18\xeb\x01 \x01(\v2\x1d.granary.node.v1.CheckVisibleH\x00R\fcheckVisible\x12U\n" +
 	"\x13check_replaced_text\x18\xab\x06 \x01(\v2\".granary.node.v1.CheckReplacedTextH\x00R\x11checkReplacedText\x12E\n" +
-	"\rcount_allowed\x18\xac\x06 \x01(\v2\x1d.granary.node.v1.CountAllowedH\x00R\fcountAllowed\x12D\n" +
+	"\rcount_allowed\x18\xac\x06 \x01(\v2\x1d.granary.node.v1.CountAllowedH\x00R\fcountAllowed\x12H\n" +
+	"\x0efollow_folders\x18\xd2\x06 \x01(\v2\x1e.granary.node.v1.FollowFoldersH\x00R\rfollowFolders\x12D\n" +
 	"\flist_folders\x18\xad\x06 \x01(\v2\x1e.granary.v1.ListFoldersRequestH\x00R\vlistFolders\x12Q\n" +
 	"\x11set_folder_access\x18\xae\x06 \x01(\v2\".granary.v1.SetFolderAccessRequestH\x00R\x0fsetFolderAccess\x12?\n" +
 	"\vfind_denied\x18\xaf\x06 \x01(\v2\x1b.granary.node.v1.PrincipalsH\x00R\n" +
@@ -14740,7 +14887,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
 	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\x12.\n" +
-	"\x12outdated_documents\x18\xaa\x01 \x01(\x03R\x11outdatedDocuments\"\xff)\n" +
+	"\x12outdated_documents\x18\xaa\x01 \x01(\x03R\x11outdatedDocuments\"\xd0*\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -14771,7 +14918,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\faccess_rules\x18\xe7\x01 \x01(\v2#.granary.v1.ListAccessRulesResponseH\x00R\vaccessRules\x12S\n" +
 	"\x12access_explanation\x18\xe8\x01 \x01(\v2!.granary.v1.ExplainAccessResponseH\x00R\x11accessExplanation\x125\n" +
 	"\avisible\x18\xe9\x01 \x01(\v2\x18.granary.node.v1.VisibleH\x00R\avisible\x12&\n" +
-	"\rallowed_count\x18\xac\x06 \x01(\x03H\x00R\fallowedCount\x12<\n" +
+	"\rallowed_count\x18\xac\x06 \x01(\x03H\x00R\fallowedCount\x12O\n" +
+	"\x10followed_folders\x18\xd2\x06 \x01(\v2!.granary.v1.AnnounceFilesResponseH\x00R\x0ffollowedFolders\x12<\n" +
 	"\afolders\x18\xad\x06 \x01(\v2\x1f.granary.v1.ListFoldersResponseH\x00R\afolders\x12-\n" +
 	"\x06folder\x18\xae\x06 \x01(\v2\x12.granary.v1.FolderH\x00R\x06folder\x126\n" +
 	"\x06denied\x18\xaf\x06 \x01(\v2\x1b.granary.node.v1.PrincipalsH\x00R\x06denied\x12Q\n" +
@@ -15454,7 +15602,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -15472,872 +15620,880 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*Audience)(nil),                            // 13: granary.node.v1.Audience
 	(*PublicAudience)(nil),                      // 14: granary.node.v1.PublicAudience
 	(*Principals)(nil),                          // 15: granary.node.v1.Principals
-	(*ClaimName)(nil),                           // 16: granary.node.v1.ClaimName
-	(*CheckVisible)(nil),                        // 17: granary.node.v1.CheckVisible
-	(*Visible)(nil),                             // 18: granary.node.v1.Visible
-	(*Error)(nil),                               // 19: granary.node.v1.Error
-	(*FieldViolation)(nil),                      // 20: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                           // 21: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                         // 22: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                        // 23: granary.node.v1.AddDocuments
-	(*UpsertDocuments)(nil),                     // 24: granary.node.v1.UpsertDocuments
-	(*RecordResults)(nil),                       // 25: granary.node.v1.RecordResults
-	(*AddEach)(nil),                             // 26: granary.node.v1.AddEach
-	(*AddEachResults)(nil),                      // 27: granary.node.v1.AddEachResults
-	(*AddEachResult)(nil),                       // 28: granary.node.v1.AddEachResult
-	(*DropFile)(nil),                            // 29: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 30: granary.node.v1.MoveDocument
-	(*SyncItem)(nil),                            // 31: granary.node.v1.SyncItem
-	(*AddDocumentResult)(nil),                   // 32: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 33: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 34: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 35: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 36: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 37: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 38: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 39: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 40: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 41: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 42: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 43: granary.node.v1.GiveFeedback
-	(*RecordDeclined)(nil),                      // 44: granary.node.v1.RecordDeclined
-	(*SetTestQuestions)(nil),                    // 45: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 46: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 47: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 48: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 49: granary.node.v1.ListFacets
-	(*ListTables)(nil),                          // 50: granary.node.v1.ListTables
-	(*FoundSource)(nil),                         // 51: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 52: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 53: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 54: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 55: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 56: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 57: granary.node.v1.TenantSettings
-	(*AddressPeriod)(nil),                       // 58: granary.node.v1.AddressPeriod
-	(*WebhookWish)(nil),                         // 59: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 60: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 61: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 62: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 63: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 64: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 65: granary.node.v1.Access
-	(*Author)(nil),                              // 66: granary.node.v1.Author
-	(*NewInvitation)(nil),                       // 67: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 68: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 69: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 70: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 71: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 72: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 73: granary.node.v1.StartSession
-	(*CodeProof)(nil),                           // 74: granary.node.v1.CodeProof
-	(*SecondFactorChange)(nil),                  // 75: granary.node.v1.SecondFactorChange
-	(*RefundSignIn)(nil),                        // 76: granary.node.v1.RefundSignIn
-	(*GetAccount)(nil),                          // 77: granary.node.v1.GetAccount
-	(*RevokeSessions)(nil),                      // 78: granary.node.v1.RevokeSessions
-	(*RenewSession)(nil),                        // 79: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 80: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 81: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 82: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 83: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 84: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 85: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 86: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 87: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 88: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 89: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 90: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 91: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 92: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 93: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 94: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 95: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 96: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 97: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 98: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 99: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 100: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 101: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 102: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 103: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 104: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 105: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 106: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 107: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 108: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 109: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 110: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 111: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 112: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 113: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 114: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 115: granary.node.v1.TenantLlm
-	(*RecordStorage)(nil),                       // 116: granary.node.v1.RecordStorage
-	(*ChargeLlmTokens)(nil),                     // 117: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 118: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 119: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 120: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 121: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 122: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 123: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 124: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 125: granary.node.v1.SearchPageToken
-	nil,                                         // 126: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 127: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 128: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 129: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 130: granary.node.v1.TenantSettings.HandoversEntry
-	nil,                                         // 131: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 132: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 133: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 134: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 135: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 136: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 137: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 138: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 139: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 140: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 141: granary.v1.DocumentSpec
-	(*v1.TableReading)(nil),                     // 142: granary.v1.TableReading
-	(*v1.RecordResult)(nil),                     // 143: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 144: granary.v1.Document
-	(*v1.Event)(nil),                            // 145: granary.v1.Event
-	(*v1.Progress)(nil),                         // 146: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 147: granary.v1.KnowledgeBase
-	(*v1.FolderRule)(nil),                       // 148: granary.v1.FolderRule
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 149: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 150: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 151: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 152: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 153: granary.v1.TestRun
-	(*ReplicaControl)(nil),                      // 154: granary.node.v1.ReplicaControl
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 155: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 156: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 157: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 158: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 159: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 160: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 161: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 162: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 163: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 164: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 165: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 166: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 167: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 168: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 169: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 170: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 171: granary.v1.QueryTablesRequest
-	(*v1.TableDeclaration)(nil),                 // 172: granary.v1.TableDeclaration
-	(*v1.ListTableDeclarationsRequest)(nil),     // 173: granary.v1.ListTableDeclarationsRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 174: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 175: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 176: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 177: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 178: granary.v1.ExplainAccessRequest
-	(*v1.ListFoldersRequest)(nil),               // 179: granary.v1.ListFoldersRequest
-	(*v1.SetFolderAccessRequest)(nil),           // 180: granary.v1.SetFolderAccessRequest
-	(*v1.PreviewAccessChangeRequest)(nil),       // 181: granary.v1.PreviewAccessChangeRequest
-	(*ReadIndex)(nil),                           // 182: granary.node.v1.ReadIndex
-	(*RescoringVectors)(nil),                    // 183: granary.node.v1.RescoringVectors
-	(*v1.UpdateDocumentRequest)(nil),            // 184: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 185: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 186: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 187: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 188: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 189: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 190: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 191: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 192: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 193: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 194: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 195: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 196: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 197: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 198: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 199: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 200: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 201: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 202: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 203: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 204: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 205: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 206: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 207: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 208: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 209: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 210: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 211: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 212: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 213: granary.v1.ListFrequentQueriesRequest
-	(*RecordQuestion)(nil),                      // 214: granary.node.v1.RecordQuestion
-	(*ReadInbox)(nil),                           // 215: granary.node.v1.ReadInbox
-	(*ReviewFeedback)(nil),                      // 216: granary.node.v1.ReviewFeedback
-	(*ReviewUnanswered)(nil),                    // 217: granary.node.v1.ReviewUnanswered
-	(*v1.GetAssistantRequest)(nil),              // 218: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 219: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 220: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 221: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 222: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 223: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 224: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 225: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 226: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 227: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 228: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 229: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 230: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 231: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 232: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 233: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 234: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 235: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 236: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 237: granary.v1.ListTablesRequest
-	(*SearchRoute)(nil),                         // 238: granary.node.v1.SearchRoute
-	(*v1.ListDocumentsResponse)(nil),            // 239: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 240: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 241: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 242: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 243: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 244: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 245: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 246: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 247: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 248: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 249: granary.v1.QueryTablesResponse
-	(*v1.DeclareTableResponse)(nil),             // 250: granary.v1.DeclareTableResponse
-	(*v1.ListTableDeclarationsResponse)(nil),    // 251: granary.v1.ListTableDeclarationsResponse
-	(*v1.AccessRule)(nil),                       // 252: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 253: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 254: granary.v1.ExplainAccessResponse
-	(*v1.ListFoldersResponse)(nil),              // 255: granary.v1.ListFoldersResponse
-	(*v1.Folder)(nil),                           // 256: granary.v1.Folder
-	(*v1.PreviewAccessChangeResponse)(nil),      // 257: granary.v1.PreviewAccessChangeResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 258: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 259: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 260: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 261: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 262: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 263: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 264: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 265: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 266: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 267: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 268: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 269: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 270: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 271: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 272: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 273: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 274: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 275: granary.v1.ListFrequentQueriesResponse
-	(*Inbox)(nil),                               // 276: granary.node.v1.Inbox
-	(*v1.ListTestQuestionsResponse)(nil),        // 277: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 278: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 279: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 280: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 281: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 282: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 283: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 284: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 285: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 286: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 287: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 288: granary.v1.RestoreKnowledgeBaseResponse
-	(*ReplicaReport)(nil),                       // 289: granary.node.v1.ReplicaReport
-	(*ReadIndexResult)(nil),                     // 290: granary.node.v1.ReadIndexResult
-	(*v1.AccessEffect)(nil),                     // 291: granary.v1.AccessEffect
-	(*v1.Config)(nil),                           // 292: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 293: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 294: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 295: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 296: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 297: granary.v1.Webhook
-	(*Identity)(nil),                            // 298: granary.node.v1.Identity
-	(*AppAccess)(nil),                           // 299: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 300: granary.v1.IdentityProvider
-	(*PersonAccess)(nil),                        // 301: granary.node.v1.PersonAccess
-	(*v1.CreateMemberRequest)(nil),              // 302: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 303: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 304: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 305: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 306: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 307: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 308: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 309: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 310: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 311: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 312: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 313: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 314: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 315: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 316: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 317: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 318: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 319: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 320: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 321: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 322: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 323: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 324: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 325: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 326: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 327: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 328: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 329: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 330: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 331: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 332: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 333: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 334: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 335: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 336: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 337: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 338: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 339: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 340: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 341: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 342: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 343: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 344: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 345: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 346: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 347: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 348: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 349: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 350: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 351: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 352: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 353: granary.v1.DeleteIdentityProviderRequest
-	(*v1.RelinkMembersRequest)(nil),             // 354: granary.v1.RelinkMembersRequest
-	(*StartSsoSession)(nil),                     // 355: granary.node.v1.StartSsoSession
-	(*PreviewSignIn)(nil),                       // 356: granary.node.v1.PreviewSignIn
-	(*BeginRecheck)(nil),                        // 357: granary.node.v1.BeginRecheck
-	(*FinishRecheck)(nil),                       // 358: granary.node.v1.FinishRecheck
-	(*v1.ListScimResourcesRequest)(nil),         // 359: granary.v1.ListScimResourcesRequest
-	(*v1.PutScimResourceRequest)(nil),           // 360: granary.v1.PutScimResourceRequest
-	(*v1.DeleteScimResourceRequest)(nil),        // 361: granary.v1.DeleteScimResourceRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 362: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 363: granary.v1.ConversationSettings
-	(*v1.GetReviewSettingsRequest)(nil),         // 364: granary.v1.GetReviewSettingsRequest
-	(*v1.ReviewSettings)(nil),                   // 365: granary.v1.ReviewSettings
-	(*v1.DeleteFileRequest)(nil),                // 366: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 367: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 368: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 369: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 370: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 371: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 372: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 373: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 374: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 375: granary.v1.File
-	(*v1.Tenant)(nil),                           // 376: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 377: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 378: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 379: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 380: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 381: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 382: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 383: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 384: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 385: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 386: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 387: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 388: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 389: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 390: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 391: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 392: granary.v1.Quota
-	(*v1.RelinkMembersResponse)(nil),            // 393: granary.v1.RelinkMembersResponse
-	(*v1.FinishTestSignInResponse)(nil),         // 394: granary.v1.FinishTestSignInResponse
-	(*RecheckTurn)(nil),                         // 395: granary.node.v1.RecheckTurn
-	(*v1.ListScimResourcesResponse)(nil),        // 396: granary.v1.ListScimResourcesResponse
-	(*v1.ScimResource)(nil),                     // 397: granary.v1.ScimResource
-	(*v1.RecountUsageResponse)(nil),             // 398: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 399: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 400: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 401: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 402: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 403: granary.v1.Llm
+	(*FollowFolders)(nil),                       // 16: granary.node.v1.FollowFolders
+	(*RenamedFolder)(nil),                       // 17: granary.node.v1.RenamedFolder
+	(*ClaimName)(nil),                           // 18: granary.node.v1.ClaimName
+	(*CheckVisible)(nil),                        // 19: granary.node.v1.CheckVisible
+	(*Visible)(nil),                             // 20: granary.node.v1.Visible
+	(*Error)(nil),                               // 21: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 22: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 23: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 24: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 25: granary.node.v1.AddDocuments
+	(*UpsertDocuments)(nil),                     // 26: granary.node.v1.UpsertDocuments
+	(*RecordResults)(nil),                       // 27: granary.node.v1.RecordResults
+	(*AddEach)(nil),                             // 28: granary.node.v1.AddEach
+	(*AddEachResults)(nil),                      // 29: granary.node.v1.AddEachResults
+	(*AddEachResult)(nil),                       // 30: granary.node.v1.AddEachResult
+	(*DropFile)(nil),                            // 31: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 32: granary.node.v1.MoveDocument
+	(*SyncItem)(nil),                            // 33: granary.node.v1.SyncItem
+	(*AddDocumentResult)(nil),                   // 34: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 35: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 36: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 37: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 38: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 39: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 40: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 41: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 42: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 43: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 44: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 45: granary.node.v1.GiveFeedback
+	(*RecordDeclined)(nil),                      // 46: granary.node.v1.RecordDeclined
+	(*SetTestQuestions)(nil),                    // 47: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 48: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 49: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 50: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 51: granary.node.v1.ListFacets
+	(*ListTables)(nil),                          // 52: granary.node.v1.ListTables
+	(*FoundSource)(nil),                         // 53: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 54: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 55: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 56: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 57: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 58: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 59: granary.node.v1.TenantSettings
+	(*AddressPeriod)(nil),                       // 60: granary.node.v1.AddressPeriod
+	(*WebhookWish)(nil),                         // 61: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 62: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 63: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 64: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 65: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 66: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 67: granary.node.v1.Access
+	(*Author)(nil),                              // 68: granary.node.v1.Author
+	(*NewInvitation)(nil),                       // 69: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 70: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 71: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 72: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 73: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 74: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 75: granary.node.v1.StartSession
+	(*CodeProof)(nil),                           // 76: granary.node.v1.CodeProof
+	(*SecondFactorChange)(nil),                  // 77: granary.node.v1.SecondFactorChange
+	(*RefundSignIn)(nil),                        // 78: granary.node.v1.RefundSignIn
+	(*GetAccount)(nil),                          // 79: granary.node.v1.GetAccount
+	(*RevokeSessions)(nil),                      // 80: granary.node.v1.RevokeSessions
+	(*RenewSession)(nil),                        // 81: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 82: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 83: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 84: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 85: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 86: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 87: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 88: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 89: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 90: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 91: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 92: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 93: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 94: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 95: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 96: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 97: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 98: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 99: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 100: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 101: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 102: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 103: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 104: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 105: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 106: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 107: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 108: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 109: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 110: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 111: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 112: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 113: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 114: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 115: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 116: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 117: granary.node.v1.TenantLlm
+	(*RecordStorage)(nil),                       // 118: granary.node.v1.RecordStorage
+	(*ChargeLlmTokens)(nil),                     // 119: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 120: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 121: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 122: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 123: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 124: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 125: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 126: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 127: granary.node.v1.SearchPageToken
+	nil,                                         // 128: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 129: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 130: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 131: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 132: granary.node.v1.TenantSettings.HandoversEntry
+	nil,                                         // 133: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 134: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 135: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 136: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 137: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 138: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 139: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 140: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 141: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 142: google.protobuf.Timestamp
+	(*v1.AnnounceFilesRequest)(nil),             // 143: granary.v1.AnnounceFilesRequest
+	(*v1.DocumentSpec)(nil),                     // 144: granary.v1.DocumentSpec
+	(*v1.TableReading)(nil),                     // 145: granary.v1.TableReading
+	(*v1.RecordResult)(nil),                     // 146: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 147: granary.v1.Document
+	(*v1.Event)(nil),                            // 148: granary.v1.Event
+	(*v1.Progress)(nil),                         // 149: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 150: granary.v1.KnowledgeBase
+	(*v1.FolderRule)(nil),                       // 151: granary.v1.FolderRule
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 152: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 153: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 154: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 155: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 156: granary.v1.TestRun
+	(*ReplicaControl)(nil),                      // 157: granary.node.v1.ReplicaControl
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 158: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 159: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 160: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 161: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 162: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 163: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 164: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 165: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 166: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 167: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 168: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 169: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 170: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 171: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 172: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 173: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 174: granary.v1.QueryTablesRequest
+	(*v1.TableDeclaration)(nil),                 // 175: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 176: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 177: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 178: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 179: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 180: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 181: granary.v1.ExplainAccessRequest
+	(*v1.ListFoldersRequest)(nil),               // 182: granary.v1.ListFoldersRequest
+	(*v1.SetFolderAccessRequest)(nil),           // 183: granary.v1.SetFolderAccessRequest
+	(*v1.PreviewAccessChangeRequest)(nil),       // 184: granary.v1.PreviewAccessChangeRequest
+	(*ReadIndex)(nil),                           // 185: granary.node.v1.ReadIndex
+	(*RescoringVectors)(nil),                    // 186: granary.node.v1.RescoringVectors
+	(*v1.UpdateDocumentRequest)(nil),            // 187: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 188: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 189: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 190: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 191: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 192: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 193: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 194: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 195: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 196: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 197: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 198: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 199: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 200: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 201: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 202: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 203: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 204: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 205: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 206: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 207: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 208: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 209: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 210: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 211: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 212: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 213: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 214: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 215: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 216: granary.v1.ListFrequentQueriesRequest
+	(*RecordQuestion)(nil),                      // 217: granary.node.v1.RecordQuestion
+	(*ReadInbox)(nil),                           // 218: granary.node.v1.ReadInbox
+	(*ReviewFeedback)(nil),                      // 219: granary.node.v1.ReviewFeedback
+	(*ReviewUnanswered)(nil),                    // 220: granary.node.v1.ReviewUnanswered
+	(*v1.GetAssistantRequest)(nil),              // 221: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 222: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 223: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 224: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 225: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 226: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 227: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 228: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 229: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 230: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 231: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 232: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 233: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 234: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 235: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 236: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 237: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 238: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 239: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 240: granary.v1.ListTablesRequest
+	(*SearchRoute)(nil),                         // 241: granary.node.v1.SearchRoute
+	(*v1.ListDocumentsResponse)(nil),            // 242: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 243: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 244: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 245: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 246: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 247: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 248: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 249: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 250: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 251: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 252: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 253: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 254: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 255: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 256: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 257: granary.v1.ExplainAccessResponse
+	(*v1.AnnounceFilesResponse)(nil),            // 258: granary.v1.AnnounceFilesResponse
+	(*v1.ListFoldersResponse)(nil),              // 259: granary.v1.ListFoldersResponse
+	(*v1.Folder)(nil),                           // 260: granary.v1.Folder
+	(*v1.PreviewAccessChangeResponse)(nil),      // 261: granary.v1.PreviewAccessChangeResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 262: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 263: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 264: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 265: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 266: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 267: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 268: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 269: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 270: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 271: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 272: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 273: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 274: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 275: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 276: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 277: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 278: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 279: granary.v1.ListFrequentQueriesResponse
+	(*Inbox)(nil),                               // 280: granary.node.v1.Inbox
+	(*v1.ListTestQuestionsResponse)(nil),        // 281: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 282: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 283: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 284: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 285: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 286: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 287: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 288: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 289: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 290: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 291: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 292: granary.v1.RestoreKnowledgeBaseResponse
+	(*ReplicaReport)(nil),                       // 293: granary.node.v1.ReplicaReport
+	(*ReadIndexResult)(nil),                     // 294: granary.node.v1.ReadIndexResult
+	(*v1.AccessEffect)(nil),                     // 295: granary.v1.AccessEffect
+	(*v1.Config)(nil),                           // 296: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 297: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 298: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 299: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 300: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 301: granary.v1.Webhook
+	(*Identity)(nil),                            // 302: granary.node.v1.Identity
+	(*AppAccess)(nil),                           // 303: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 304: granary.v1.IdentityProvider
+	(*PersonAccess)(nil),                        // 305: granary.node.v1.PersonAccess
+	(*v1.CreateMemberRequest)(nil),              // 306: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 307: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 308: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 309: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 310: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 311: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 312: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 313: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 314: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 315: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 316: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 317: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 318: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 319: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 320: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 321: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 322: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 323: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 324: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 325: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 326: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 327: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 328: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 329: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 330: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 331: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 332: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 333: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 334: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 335: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 336: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 337: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 338: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 339: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 340: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 341: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 342: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 343: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 344: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 345: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 346: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 347: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 348: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 349: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 350: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 351: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 352: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 353: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 354: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 355: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 356: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 357: granary.v1.DeleteIdentityProviderRequest
+	(*v1.RelinkMembersRequest)(nil),             // 358: granary.v1.RelinkMembersRequest
+	(*StartSsoSession)(nil),                     // 359: granary.node.v1.StartSsoSession
+	(*PreviewSignIn)(nil),                       // 360: granary.node.v1.PreviewSignIn
+	(*BeginRecheck)(nil),                        // 361: granary.node.v1.BeginRecheck
+	(*FinishRecheck)(nil),                       // 362: granary.node.v1.FinishRecheck
+	(*v1.ListScimResourcesRequest)(nil),         // 363: granary.v1.ListScimResourcesRequest
+	(*v1.PutScimResourceRequest)(nil),           // 364: granary.v1.PutScimResourceRequest
+	(*v1.DeleteScimResourceRequest)(nil),        // 365: granary.v1.DeleteScimResourceRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 366: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 367: granary.v1.ConversationSettings
+	(*v1.GetReviewSettingsRequest)(nil),         // 368: granary.v1.GetReviewSettingsRequest
+	(*v1.ReviewSettings)(nil),                   // 369: granary.v1.ReviewSettings
+	(*v1.DeleteFileRequest)(nil),                // 370: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 371: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 372: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 373: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 374: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 375: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 376: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 377: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 378: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 379: granary.v1.File
+	(*v1.Tenant)(nil),                           // 380: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 381: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 382: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 383: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 384: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 385: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 386: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 387: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 388: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 389: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 390: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 391: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 392: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 393: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 394: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 395: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 396: granary.v1.Quota
+	(*v1.RelinkMembersResponse)(nil),            // 397: granary.v1.RelinkMembersResponse
+	(*v1.FinishTestSignInResponse)(nil),         // 398: granary.v1.FinishTestSignInResponse
+	(*RecheckTurn)(nil),                         // 399: granary.node.v1.RecheckTurn
+	(*v1.ListScimResourcesResponse)(nil),        // 400: granary.v1.ListScimResourcesResponse
+	(*v1.ScimResource)(nil),                     // 401: granary.v1.ScimResource
+	(*v1.RecountUsageResponse)(nil),             // 402: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 403: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 404: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 405: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 406: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 407: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	138, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	140, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	139, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	140, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	126, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	127, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	141, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	142, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	128, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	129, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
 	13,  // 9: granary.node.v1.Audiences.audiences:type_name -> granary.node.v1.Audience
 	14,  // 10: granary.node.v1.Audiences.public_keys:type_name -> granary.node.v1.PublicAudience
 	5,   // 11: granary.node.v1.Audience.reader:type_name -> granary.node.v1.Reader
-	128, // 12: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
-	20,  // 13: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	138, // 14: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	141, // 15: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
-	21,  // 16: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
-	22,  // 17: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	22,  // 18: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	142, // 19: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
-	143, // 20: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
-	22,  // 21: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
-	28,  // 22: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
-	32,  // 23: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
-	19,  // 24: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
-	22,  // 25: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	144, // 26: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	141, // 27: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	21,  // 28: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	138, // 29: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	140, // 30: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	145, // 31: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	146, // 32: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	129, // 33: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	147, // 34: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	40,  // 35: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	148, // 36: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
-	141, // 37: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	21,  // 38: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	144, // 39: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	149, // 40: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	148, // 41: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
-	150, // 42: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	151, // 43: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	152, // 44: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	153, // 45: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 46: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	118, // 47: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	119, // 48: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	154, // 49: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
-	149, // 50: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	155, // 51: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	156, // 52: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	157, // 53: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	22,  // 54: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	158, // 55: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	159, // 56: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	160, // 57: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	161, // 58: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	162, // 59: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	163, // 60: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	164, // 61: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	165, // 62: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	166, // 63: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	167, // 64: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	168, // 65: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	169, // 66: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	170, // 67: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	49,  // 68: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	50,  // 69: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	171, // 70: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	172, // 71: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
-	172, // 72: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
-	173, // 73: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
-	174, // 74: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	175, // 75: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	176, // 76: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	177, // 77: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	178, // 78: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	17,  // 79: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	9,   // 80: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
-	10,  // 81: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	179, // 82: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
-	180, // 83: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
-	15,  // 84: granary.node.v1.KnowledgeBaseCall.find_denied:type_name -> granary.node.v1.Principals
-	181, // 85: granary.node.v1.KnowledgeBaseCall.preview_access_change:type_name -> granary.v1.PreviewAccessChangeRequest
-	34,  // 86: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	37,  // 87: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	57,  // 88: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	182, // 89: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
-	183, // 90: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	38,  // 91: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	41,  // 92: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	103, // 93: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	104, // 94: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	107, // 95: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	42,  // 96: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	36,  // 97: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	184, // 98: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	185, // 99: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	186, // 100: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	187, // 101: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	188, // 102: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	189, // 103: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	190, // 104: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	191, // 105: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	192, // 106: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	193, // 107: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	194, // 108: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	30,  // 109: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	195, // 110: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	196, // 111: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	197, // 112: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	198, // 113: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	199, // 114: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	200, // 115: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	201, // 116: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	202, // 117: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	203, // 118: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	31,  // 119: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	204, // 120: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	205, // 121: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	206, // 122: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	207, // 123: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	208, // 124: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	43,  // 125: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	209, // 126: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	210, // 127: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	211, // 128: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	212, // 129: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	213, // 130: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	44,  // 131: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	214, // 132: granary.node.v1.KnowledgeBaseCall.record_question:type_name -> granary.node.v1.RecordQuestion
-	215, // 133: granary.node.v1.KnowledgeBaseCall.read_inbox:type_name -> granary.node.v1.ReadInbox
-	216, // 134: granary.node.v1.KnowledgeBaseCall.review_feedback:type_name -> granary.node.v1.ReviewFeedback
-	217, // 135: granary.node.v1.KnowledgeBaseCall.review_unanswered:type_name -> granary.node.v1.ReviewUnanswered
-	218, // 136: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	219, // 137: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	220, // 138: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	45,  // 139: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	221, // 140: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	46,  // 141: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	222, // 142: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	223, // 143: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	52,  // 144: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	54,  // 145: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	116, // 146: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	224, // 147: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	225, // 148: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	226, // 149: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	33,  // 150: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	227, // 151: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	228, // 152: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	229, // 153: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	230, // 154: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	231, // 155: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	23,  // 156: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	24,  // 157: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	26,  // 158: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	232, // 159: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	233, // 160: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	29,  // 161: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	234, // 162: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	235, // 163: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	236, // 164: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	237, // 165: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 166: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	123, // 167: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	124, // 168: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	238, // 169: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
-	19,  // 170: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	147, // 171: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	32,  // 172: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	144, // 173: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	239, // 174: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	240, // 175: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	241, // 176: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	51,  // 177: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	242, // 178: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	243, // 179: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	244, // 180: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	245, // 181: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	246, // 182: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	247, // 183: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	248, // 184: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	249, // 185: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	250, // 186: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
-	251, // 187: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
-	252, // 188: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	253, // 189: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	254, // 190: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	18,  // 191: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	255, // 192: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
-	256, // 193: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
-	15,  // 194: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
-	257, // 195: granary.node.v1.KnowledgeBaseReply.access_preview:type_name -> granary.v1.PreviewAccessChangeResponse
-	35,  // 196: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	47,  // 197: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	258, // 198: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	259, // 199: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	260, // 200: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	261, // 201: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	262, // 202: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	263, // 203: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	264, // 204: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	265, // 205: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	266, // 206: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	267, // 207: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	268, // 208: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	269, // 209: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	270, // 210: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	271, // 211: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	150, // 212: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	272, // 213: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	273, // 214: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	274, // 215: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	275, // 216: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	86,  // 217: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	276, // 218: granary.node.v1.KnowledgeBaseReply.inbox:type_name -> granary.node.v1.Inbox
-	277, // 219: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	153, // 220: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	278, // 221: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	39,  // 222: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	109, // 223: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	105, // 224: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	53,  // 225: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	55,  // 226: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	279, // 227: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	280, // 228: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	281, // 229: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	282, // 230: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	283, // 231: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	284, // 232: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	285, // 233: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	25,  // 234: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	27,  // 235: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	286, // 236: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	287, // 237: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	288, // 238: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	289, // 239: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
-	290, // 240: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
-	183, // 241: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
-	291, // 242: granary.node.v1.KnowledgeBaseReply.access_effect:type_name -> granary.v1.AccessEffect
-	252, // 243: granary.node.v1.KnowledgeBaseReply.connector_rule:type_name -> granary.v1.AccessRule
-	252, // 244: granary.node.v1.KnowledgeBaseReply.own_rule:type_name -> granary.v1.AccessRule
-	292, // 245: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	293, // 246: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	294, // 247: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	59,  // 248: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	130, // 249: granary.node.v1.TenantSettings.handovers:type_name -> granary.node.v1.TenantSettings.HandoversEntry
-	58,  // 250: granary.node.v1.TenantSettings.periods:type_name -> granary.node.v1.AddressPeriod
-	140, // 251: granary.node.v1.AddressPeriod.since:type_name -> google.protobuf.Timestamp
-	140, // 252: granary.node.v1.AddressPeriod.until:type_name -> google.protobuf.Timestamp
-	295, // 253: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	296, // 254: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	297, // 255: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	298, // 256: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
-	294, // 257: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 258: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	140, // 259: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	82,  // 260: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 261: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	299, // 262: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	300, // 263: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	140, // 264: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	301, // 265: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
-	66,  // 266: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
-	298, // 267: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
-	138, // 268: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	302, // 269: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	67,  // 270: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	67,  // 271: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	303, // 272: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	140, // 273: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	140, // 274: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	138, // 275: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	74,  // 276: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	75,  // 277: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	304, // 278: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	140, // 279: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	305, // 280: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	306, // 281: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	307, // 282: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	308, // 283: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	309, // 284: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	88,  // 285: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	140, // 286: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	140, // 287: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	138, // 288: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	138, // 289: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 290: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	310, // 291: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	311, // 292: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	89,  // 293: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	90,  // 294: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	91,  // 295: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	16,  // 296: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	312, // 297: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	37,  // 298: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	64,  // 299: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	87,  // 300: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	84,  // 301: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	313, // 302: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	314, // 303: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	315, // 304: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	85,  // 305: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	316, // 306: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	317, // 307: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 308: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	318, // 309: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	319, // 310: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	320, // 311: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 312: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	321, // 313: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	322, // 314: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	68,  // 315: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	323, // 316: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	324, // 317: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	325, // 318: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	69,  // 319: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	326, // 320: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	71,  // 321: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	73,  // 322: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	79,  // 323: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	80,  // 324: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	81,  // 325: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	76,  // 326: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	327, // 327: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	328, // 328: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	329, // 329: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	77,  // 330: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	78,  // 331: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	330, // 332: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	331, // 333: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	11,  // 334: granary.node.v1.TenantCall.list_audiences:type_name -> granary.node.v1.ListAudiences
-	332, // 335: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	333, // 336: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	334, // 337: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	335, // 338: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	336, // 339: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	337, // 340: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	338, // 341: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	339, // 342: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	306, // 343: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	340, // 344: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	341, // 345: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	342, // 346: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	343, // 347: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	344, // 348: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	345, // 349: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	83,  // 350: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	346, // 351: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	92,  // 352: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	347, // 353: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	97,  // 354: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	111, // 355: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	348, // 356: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	102, // 357: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	96,  // 358: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	110, // 359: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	108, // 360: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	117, // 361: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	116, // 362: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	349, // 363: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	350, // 364: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	351, // 365: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	114, // 366: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	352, // 367: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	353, // 368: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	354, // 369: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
-	298, // 370: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
-	355, // 371: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
-	356, // 372: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
-	357, // 373: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
-	358, // 374: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
-	359, // 375: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
-	360, // 376: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
-	361, // 377: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
-	362, // 378: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	363, // 379: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	364, // 380: granary.node.v1.TenantCall.get_review_settings:type_name -> granary.v1.GetReviewSettingsRequest
-	365, // 381: granary.node.v1.TenantCall.update_review_settings:type_name -> granary.v1.ReviewSettings
-	100, // 382: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	99,  // 383: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	95,  // 384: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	366, // 385: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	61,  // 386: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	367, // 387: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	368, // 388: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	369, // 389: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	370, // 390: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	62,  // 391: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	371, // 392: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	372, // 393: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	373, // 394: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	60,  // 395: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	374, // 396: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	21,  // 397: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	375, // 398: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	292, // 399: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	338, // 400: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	317, // 401: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	19,  // 402: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	140, // 403: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	150, // 404: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	106, // 405: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	106, // 406: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	140, // 407: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	138, // 408: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	19,  // 409: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	12,  // 410: granary.node.v1.TenantReply.audiences:type_name -> granary.node.v1.Audiences
-	376, // 411: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	57,  // 412: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	377, // 413: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	47,  // 414: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	65,  // 415: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	378, // 416: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	379, // 417: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	380, // 418: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	381, // 419: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	382, // 420: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	383, // 421: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 422: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	384, // 423: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	70,  // 424: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	385, // 425: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	72,  // 426: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	329, // 427: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	386, // 428: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	338, // 429: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	387, // 430: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	388, // 431: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	389, // 432: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	390, // 433: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	93,  // 434: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	391, // 435: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	392, // 436: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	115, // 437: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	300, // 438: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	393, // 439: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
-	394, // 440: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
-	395, // 441: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
-	396, // 442: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
-	397, // 443: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
-	98,  // 444: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	112, // 445: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	398, // 446: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	363, // 447: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	365, // 448: granary.node.v1.TenantReply.review_settings:type_name -> granary.v1.ReviewSettings
-	101, // 449: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	63,  // 450: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	399, // 451: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	400, // 452: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	401, // 453: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	402, // 454: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	403, // 455: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 456: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	121, // 457: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	120, // 458: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	131, // 459: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	132, // 460: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	133, // 461: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	121, // 462: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	134, // 463: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	118, // 464: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	135, // 465: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	136, // 466: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	140, // 467: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	137, // 468: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	144, // 469: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	122, // 470: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	471, // [471:471] is the sub-list for method output_type
-	471, // [471:471] is the sub-list for method input_type
-	471, // [471:471] is the sub-list for extension type_name
-	471, // [471:471] is the sub-list for extension extendee
-	0,   // [0:471] is the sub-list for field type_name
+	143, // 12: granary.node.v1.FollowFolders.announced:type_name -> granary.v1.AnnounceFilesRequest
+	17,  // 13: granary.node.v1.FollowFolders.renamed:type_name -> granary.node.v1.RenamedFolder
+	130, // 14: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	22,  // 15: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
+	140, // 16: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	144, // 17: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	23,  // 18: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
+	24,  // 19: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
+	24,  // 20: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
+	145, // 21: granary.node.v1.UpsertDocuments.reading:type_name -> granary.v1.TableReading
+	146, // 22: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	24,  // 23: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
+	30,  // 24: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
+	34,  // 25: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
+	21,  // 26: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
+	24,  // 27: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	147, // 28: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	144, // 29: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	23,  // 30: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	140, // 31: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	142, // 32: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	148, // 33: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	149, // 34: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	131, // 35: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	150, // 36: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	42,  // 37: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	151, // 38: granary.node.v1.ExportPage.folder_rules:type_name -> granary.v1.FolderRule
+	144, // 39: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	23,  // 40: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	147, // 41: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	152, // 42: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	151, // 43: granary.node.v1.BeginImport.folder_rules:type_name -> granary.v1.FolderRule
+	153, // 44: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	154, // 45: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	155, // 46: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	156, // 47: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 48: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	120, // 49: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	121, // 50: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	157, // 51: granary.node.v1.KnowledgeBaseCall.replica_control:type_name -> granary.node.v1.ReplicaControl
+	152, // 52: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	158, // 53: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	159, // 54: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	160, // 55: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	24,  // 56: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	161, // 57: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	162, // 58: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	163, // 59: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	164, // 60: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	165, // 61: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	166, // 62: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	167, // 63: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	168, // 64: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	169, // 65: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	170, // 66: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	171, // 67: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	172, // 68: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	173, // 69: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	51,  // 70: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	52,  // 71: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	174, // 72: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	175, // 73: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	175, // 74: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	176, // 75: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	177, // 76: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	178, // 77: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	179, // 78: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	180, // 79: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	181, // 80: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	19,  // 81: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	9,   // 82: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
+	10,  // 83: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
+	16,  // 84: granary.node.v1.KnowledgeBaseCall.follow_folders:type_name -> granary.node.v1.FollowFolders
+	182, // 85: granary.node.v1.KnowledgeBaseCall.list_folders:type_name -> granary.v1.ListFoldersRequest
+	183, // 86: granary.node.v1.KnowledgeBaseCall.set_folder_access:type_name -> granary.v1.SetFolderAccessRequest
+	15,  // 87: granary.node.v1.KnowledgeBaseCall.find_denied:type_name -> granary.node.v1.Principals
+	184, // 88: granary.node.v1.KnowledgeBaseCall.preview_access_change:type_name -> granary.v1.PreviewAccessChangeRequest
+	36,  // 89: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	39,  // 90: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	59,  // 91: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	185, // 92: granary.node.v1.KnowledgeBaseCall.read_index:type_name -> granary.node.v1.ReadIndex
+	186, // 93: granary.node.v1.KnowledgeBaseCall.read_rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	40,  // 94: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	43,  // 95: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	105, // 96: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	106, // 97: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	109, // 98: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	44,  // 99: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	38,  // 100: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	187, // 101: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	188, // 102: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	189, // 103: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	190, // 104: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	191, // 105: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	192, // 106: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	193, // 107: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	194, // 108: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	195, // 109: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	196, // 110: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	197, // 111: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	32,  // 112: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	198, // 113: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	199, // 114: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	200, // 115: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	201, // 116: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	202, // 117: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	203, // 118: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	204, // 119: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	205, // 120: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	206, // 121: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	33,  // 122: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	207, // 123: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	208, // 124: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	209, // 125: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	210, // 126: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	211, // 127: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	45,  // 128: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	212, // 129: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	213, // 130: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	214, // 131: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	215, // 132: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	216, // 133: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	46,  // 134: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	217, // 135: granary.node.v1.KnowledgeBaseCall.record_question:type_name -> granary.node.v1.RecordQuestion
+	218, // 136: granary.node.v1.KnowledgeBaseCall.read_inbox:type_name -> granary.node.v1.ReadInbox
+	219, // 137: granary.node.v1.KnowledgeBaseCall.review_feedback:type_name -> granary.node.v1.ReviewFeedback
+	220, // 138: granary.node.v1.KnowledgeBaseCall.review_unanswered:type_name -> granary.node.v1.ReviewUnanswered
+	221, // 139: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	222, // 140: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	223, // 141: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	47,  // 142: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	224, // 143: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	48,  // 144: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	225, // 145: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	226, // 146: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	54,  // 147: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	56,  // 148: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	118, // 149: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	227, // 150: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	228, // 151: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	229, // 152: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	35,  // 153: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	230, // 154: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	231, // 155: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	232, // 156: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	233, // 157: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	234, // 158: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	25,  // 159: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	26,  // 160: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	28,  // 161: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	235, // 162: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	236, // 163: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	31,  // 164: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	237, // 165: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	238, // 166: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	239, // 167: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	240, // 168: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 169: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	125, // 170: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	126, // 171: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	241, // 172: granary.node.v1.KnowledgeBaseReply.search_route:type_name -> granary.node.v1.SearchRoute
+	21,  // 173: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	150, // 174: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	34,  // 175: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	147, // 176: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	242, // 177: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	243, // 178: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	244, // 179: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	53,  // 180: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	245, // 181: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	246, // 182: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	247, // 183: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	248, // 184: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	249, // 185: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	250, // 186: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	251, // 187: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	252, // 188: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	253, // 189: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	254, // 190: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	255, // 191: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	256, // 192: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	257, // 193: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	20,  // 194: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	258, // 195: granary.node.v1.KnowledgeBaseReply.followed_folders:type_name -> granary.v1.AnnounceFilesResponse
+	259, // 196: granary.node.v1.KnowledgeBaseReply.folders:type_name -> granary.v1.ListFoldersResponse
+	260, // 197: granary.node.v1.KnowledgeBaseReply.folder:type_name -> granary.v1.Folder
+	15,  // 198: granary.node.v1.KnowledgeBaseReply.denied:type_name -> granary.node.v1.Principals
+	261, // 199: granary.node.v1.KnowledgeBaseReply.access_preview:type_name -> granary.v1.PreviewAccessChangeResponse
+	37,  // 200: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	49,  // 201: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	262, // 202: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	263, // 203: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	264, // 204: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	265, // 205: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	266, // 206: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	267, // 207: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	268, // 208: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	269, // 209: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	270, // 210: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	271, // 211: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	272, // 212: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	273, // 213: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	274, // 214: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	275, // 215: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	153, // 216: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	276, // 217: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	277, // 218: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	278, // 219: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	279, // 220: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	88,  // 221: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	280, // 222: granary.node.v1.KnowledgeBaseReply.inbox:type_name -> granary.node.v1.Inbox
+	281, // 223: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	156, // 224: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	282, // 225: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	41,  // 226: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	111, // 227: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	107, // 228: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	55,  // 229: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	57,  // 230: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	283, // 231: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	284, // 232: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	285, // 233: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	286, // 234: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	287, // 235: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	288, // 236: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	289, // 237: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	27,  // 238: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	29,  // 239: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	290, // 240: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	291, // 241: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	292, // 242: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	293, // 243: granary.node.v1.KnowledgeBaseReply.replica_report:type_name -> granary.node.v1.ReplicaReport
+	294, // 244: granary.node.v1.KnowledgeBaseReply.read_index:type_name -> granary.node.v1.ReadIndexResult
+	186, // 245: granary.node.v1.KnowledgeBaseReply.rescoring_vectors:type_name -> granary.node.v1.RescoringVectors
+	295, // 246: granary.node.v1.KnowledgeBaseReply.access_effect:type_name -> granary.v1.AccessEffect
+	255, // 247: granary.node.v1.KnowledgeBaseReply.connector_rule:type_name -> granary.v1.AccessRule
+	255, // 248: granary.node.v1.KnowledgeBaseReply.own_rule:type_name -> granary.v1.AccessRule
+	296, // 249: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	297, // 250: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	298, // 251: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	61,  // 252: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	132, // 253: granary.node.v1.TenantSettings.handovers:type_name -> granary.node.v1.TenantSettings.HandoversEntry
+	60,  // 254: granary.node.v1.TenantSettings.periods:type_name -> granary.node.v1.AddressPeriod
+	142, // 255: granary.node.v1.AddressPeriod.since:type_name -> google.protobuf.Timestamp
+	142, // 256: granary.node.v1.AddressPeriod.until:type_name -> google.protobuf.Timestamp
+	299, // 257: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	300, // 258: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	301, // 259: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	302, // 260: granary.node.v1.GetAccess.identity:type_name -> granary.node.v1.Identity
+	298, // 261: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 262: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	142, // 263: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	84,  // 264: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 265: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	303, // 266: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	304, // 267: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	142, // 268: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	305, // 269: granary.node.v1.Access.person:type_name -> granary.node.v1.PersonAccess
+	68,  // 270: granary.node.v1.Access.author:type_name -> granary.node.v1.Author
+	302, // 271: granary.node.v1.Author.identity:type_name -> granary.node.v1.Identity
+	140, // 272: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	306, // 273: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	69,  // 274: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	69,  // 275: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	307, // 276: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	142, // 277: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	142, // 278: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	140, // 279: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	76,  // 280: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	77,  // 281: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	308, // 282: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	142, // 283: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	309, // 284: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	310, // 285: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	311, // 286: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	312, // 287: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	313, // 288: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	90,  // 289: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	142, // 290: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	142, // 291: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	140, // 292: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	140, // 293: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 294: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	314, // 295: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	315, // 296: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	91,  // 297: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	92,  // 298: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	93,  // 299: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	18,  // 300: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	316, // 301: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	39,  // 302: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	66,  // 303: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	89,  // 304: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	86,  // 305: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	317, // 306: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	318, // 307: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	319, // 308: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	87,  // 309: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	320, // 310: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	321, // 311: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 312: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	322, // 313: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	323, // 314: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	324, // 315: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 316: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	325, // 317: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	326, // 318: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	70,  // 319: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	327, // 320: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	328, // 321: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	329, // 322: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	71,  // 323: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	330, // 324: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	73,  // 325: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	75,  // 326: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	81,  // 327: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	82,  // 328: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	83,  // 329: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	78,  // 330: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	331, // 331: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	332, // 332: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	333, // 333: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	79,  // 334: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	80,  // 335: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	334, // 336: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	335, // 337: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	11,  // 338: granary.node.v1.TenantCall.list_audiences:type_name -> granary.node.v1.ListAudiences
+	336, // 339: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	337, // 340: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	338, // 341: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	339, // 342: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	340, // 343: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	341, // 344: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	342, // 345: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	343, // 346: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	310, // 347: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	344, // 348: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	345, // 349: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	346, // 350: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	347, // 351: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	348, // 352: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	349, // 353: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	85,  // 354: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	350, // 355: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	94,  // 356: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	351, // 357: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	99,  // 358: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	113, // 359: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	352, // 360: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	104, // 361: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	98,  // 362: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	112, // 363: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	110, // 364: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	119, // 365: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	118, // 366: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	353, // 367: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	354, // 368: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	355, // 369: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	116, // 370: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	356, // 371: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	357, // 372: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	358, // 373: granary.node.v1.TenantCall.relink_members:type_name -> granary.v1.RelinkMembersRequest
+	302, // 374: granary.node.v1.TenantCall.record_identity:type_name -> granary.node.v1.Identity
+	359, // 375: granary.node.v1.TenantCall.start_sso_session:type_name -> granary.node.v1.StartSsoSession
+	360, // 376: granary.node.v1.TenantCall.preview_sign_in:type_name -> granary.node.v1.PreviewSignIn
+	361, // 377: granary.node.v1.TenantCall.begin_recheck:type_name -> granary.node.v1.BeginRecheck
+	362, // 378: granary.node.v1.TenantCall.finish_recheck:type_name -> granary.node.v1.FinishRecheck
+	363, // 379: granary.node.v1.TenantCall.list_scim_resources:type_name -> granary.v1.ListScimResourcesRequest
+	364, // 380: granary.node.v1.TenantCall.put_scim_resource:type_name -> granary.v1.PutScimResourceRequest
+	365, // 381: granary.node.v1.TenantCall.delete_scim_resource:type_name -> granary.v1.DeleteScimResourceRequest
+	366, // 382: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	367, // 383: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	368, // 384: granary.node.v1.TenantCall.get_review_settings:type_name -> granary.v1.GetReviewSettingsRequest
+	369, // 385: granary.node.v1.TenantCall.update_review_settings:type_name -> granary.v1.ReviewSettings
+	102, // 386: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	101, // 387: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	97,  // 388: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	370, // 389: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	63,  // 390: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	371, // 391: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	372, // 392: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	373, // 393: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	374, // 394: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	64,  // 395: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	375, // 396: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	376, // 397: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	377, // 398: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	62,  // 399: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	378, // 400: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	23,  // 401: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	379, // 402: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	296, // 403: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	342, // 404: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	321, // 405: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	21,  // 406: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	142, // 407: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	153, // 408: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	108, // 409: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	108, // 410: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	142, // 411: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	140, // 412: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	21,  // 413: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	12,  // 414: granary.node.v1.TenantReply.audiences:type_name -> granary.node.v1.Audiences
+	380, // 415: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	59,  // 416: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	381, // 417: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	49,  // 418: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	67,  // 419: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	382, // 420: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	383, // 421: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	384, // 422: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	385, // 423: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	386, // 424: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	387, // 425: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 426: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	388, // 427: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	72,  // 428: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	389, // 429: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	74,  // 430: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	333, // 431: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	390, // 432: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	342, // 433: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	391, // 434: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	392, // 435: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	393, // 436: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	394, // 437: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	95,  // 438: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	395, // 439: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	396, // 440: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	117, // 441: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	304, // 442: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	397, // 443: granary.node.v1.TenantReply.relinked:type_name -> granary.v1.RelinkMembersResponse
+	398, // 444: granary.node.v1.TenantReply.sign_in_preview:type_name -> granary.v1.FinishTestSignInResponse
+	399, // 445: granary.node.v1.TenantReply.recheck_turn:type_name -> granary.node.v1.RecheckTurn
+	400, // 446: granary.node.v1.TenantReply.scim_resources:type_name -> granary.v1.ListScimResourcesResponse
+	401, // 447: granary.node.v1.TenantReply.scim_resource:type_name -> granary.v1.ScimResource
+	100, // 448: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	114, // 449: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	402, // 450: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	367, // 451: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	369, // 452: granary.node.v1.TenantReply.review_settings:type_name -> granary.v1.ReviewSettings
+	103, // 453: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	65,  // 454: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	403, // 455: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	404, // 456: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	405, // 457: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	406, // 458: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	407, // 459: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 460: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	123, // 461: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	122, // 462: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	133, // 463: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	134, // 464: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	135, // 465: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	123, // 466: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	136, // 467: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	120, // 468: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	137, // 469: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	138, // 470: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	142, // 471: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	139, // 472: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	147, // 473: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	124, // 474: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	475, // [475:475] is the sub-list for method output_type
+	475, // [475:475] is the sub-list for method input_type
+	475, // [475:475] is the sub-list for extension type_name
+	475, // [475:475] is the sub-list for extension extendee
+	0,   // [0:475] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -16349,8 +16505,8 @@ func file_granary_node_v1_node_proto_init() {
 	file_granary_node_v1_identities_proto_init()
 	file_granary_node_v1_replica_proto_init()
 	file_granary_node_v1_review_proto_init()
-	file_granary_node_v1_node_proto_msgTypes[20].OneofWrappers = []any{}
-	file_granary_node_v1_node_proto_msgTypes[47].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[22].OneofWrappers = []any{}
+	file_granary_node_v1_node_proto_msgTypes[49].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -16383,6 +16539,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_CheckVisible)(nil),
 		(*KnowledgeBaseCall_CheckReplacedText)(nil),
 		(*KnowledgeBaseCall_CountAllowed)(nil),
+		(*KnowledgeBaseCall_FollowFolders)(nil),
 		(*KnowledgeBaseCall_ListFolders)(nil),
 		(*KnowledgeBaseCall_SetFolderAccess)(nil),
 		(*KnowledgeBaseCall_FindDenied)(nil),
@@ -16466,7 +16623,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[55].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[57].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -16490,6 +16647,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_AccessExplanation)(nil),
 		(*KnowledgeBaseReply_Visible)(nil),
 		(*KnowledgeBaseReply_AllowedCount)(nil),
+		(*KnowledgeBaseReply_FollowedFolders)(nil),
 		(*KnowledgeBaseReply_Folders)(nil),
 		(*KnowledgeBaseReply_Folder)(nil),
 		(*KnowledgeBaseReply_Denied)(nil),
@@ -16541,7 +16699,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_ReadIndex)(nil),
 		(*KnowledgeBaseReply_RescoringVectors)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[93].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[95].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -16648,7 +16806,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[112].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[114].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Audiences)(nil),
 		(*TenantReply_Tenant)(nil),
@@ -16703,7 +16861,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   137,
+			NumMessages:   139,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

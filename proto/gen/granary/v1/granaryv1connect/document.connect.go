@@ -37,6 +37,9 @@ const (
 	// DocumentServiceBatchUpdateDocumentsProcedure is the procedure name of the DocumentService's
 	// BatchUpdateDocuments RPC.
 	DocumentServiceBatchUpdateDocumentsProcedure = "/granary.v1.DocumentService/BatchUpdateDocuments"
+	// DocumentServiceAnnounceFilesProcedure is the procedure name of the DocumentService's
+	// AnnounceFiles RPC.
+	DocumentServiceAnnounceFilesProcedure = "/granary.v1.DocumentService/AnnounceFiles"
 	// DocumentServiceUploadDocumentProcedure is the procedure name of the DocumentService's
 	// UploadDocument RPC.
 	DocumentServiceUploadDocumentProcedure = "/granary.v1.DocumentService/UploadDocument"
@@ -127,6 +130,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchUpdateDocuments"),
 			Procedure:        DocumentServiceBatchUpdateDocumentsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	documentServiceAnnounceFilesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("AnnounceFiles"),
+			Procedure:        DocumentServiceAnnounceFilesProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -326,6 +337,11 @@ type DocumentServiceClient interface {
 	// own values and its own result. The documents are not processed again, except for records whose
 	// searched fields change.
 	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
+	// Announces the files of a folder before they are added or moved. If they are a known tree under
+	// another path, the rules of its folders follow it, so that no file is ever open. The CLI, the
+	// console and the client libraries call this by themselves. Errors: PERMISSION_DENIED
+	// (ALL_DOCUMENTS_REQUIRED) if a rule would also cover other documents at its new path.
+	AnnounceFiles(context.Context, *v1.AnnounceFilesRequest) (*v1.AnnounceFilesResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
@@ -513,6 +529,11 @@ type DocumentServiceHandler interface {
 	// own values and its own result. The documents are not processed again, except for records whose
 	// searched fields change.
 	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
+	// Announces the files of a folder before they are added or moved. If they are a known tree under
+	// another path, the rules of its folders follow it, so that no file is ever open. The CLI, the
+	// console and the client libraries call this by themselves. Errors: PERMISSION_DENIED
+	// (ALL_DOCUMENTS_REQUIRED) if a rule would also cover other documents at its new path.
+	AnnounceFiles(context.Context, *v1.AnnounceFilesRequest) (*v1.AnnounceFilesResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
@@ -594,6 +615,7 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceBatchCreateDocumentsSpec(), Handler: adapter.batchCreateDocuments},
 		connect.Method{Spec: documentServiceBatchUpsertDocumentsSpec(), Handler: adapter.batchUpsertDocuments},
 		connect.Method{Spec: documentServiceBatchUpdateDocumentsSpec(), Handler: adapter.batchUpdateDocuments},
+		connect.Method{Spec: documentServiceAnnounceFilesSpec(), Handler: adapter.announceFiles},
 		connect.Method{Spec: documentServiceUploadDocumentSpec(), Handler: adapter.uploadDocument},
 		connect.Method{Spec: documentServiceImportRecordsSpec(), Handler: adapter.importRecords},
 		connect.Method{Spec: documentServiceBatchUploadDocumentsSpec(), Handler: adapter.batchUploadDocuments},
@@ -681,6 +703,10 @@ func (UnimplementedDocumentServiceHandler) BatchUpsertDocuments(context.Context,
 
 func (UnimplementedDocumentServiceHandler) BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchUpdateDocuments is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) AnnounceFiles(context.Context, *v1.AnnounceFilesRequest) (*v1.AnnounceFilesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.AnnounceFiles is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) UploadDocument(context.Context, DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
@@ -794,6 +820,14 @@ func (c *documentServiceClient) BatchUpsertDocuments(ctx context.Context, req *v
 func (c *documentServiceClient) BatchUpdateDocuments(ctx context.Context, req *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error) {
 	var res v1.BatchUpdateDocumentsResponse
 	if err := c.client.CallUnary(ctx, documentServiceBatchUpdateDocumentsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) AnnounceFiles(ctx context.Context, req *v1.AnnounceFilesRequest) (*v1.AnnounceFilesResponse, error) {
+	var res v1.AnnounceFilesResponse
+	if err := c.client.CallUnary(ctx, documentServiceAnnounceFilesSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -1003,6 +1037,18 @@ func (h documentServiceHandler) batchUpdateDocuments(ctx context.Context, _ conn
 		return err
 	}
 	res, err := h.svc.BatchUpdateDocuments(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) announceFiles(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AnnounceFilesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.AnnounceFiles(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -172,6 +172,10 @@ export function isOutage(error: GranaryError): boolean {
 
 /** Reports whether the remaining uploads would fail in the same way, each at the cost of an API call. */
 function affectsAllUploads(error: GranaryError): boolean {
+  // An access rule refuses only its own folder or document.
+  if (error.reason === "ALL_DOCUMENTS_REQUIRED") {
+    return false;
+  }
   return (
     [NotFound, PermissionDenied, Unauthenticated, Unavailable].some((kind) => error instanceof kind) ||
     ["API_CALL_LIMIT", "DOCUMENT_LIMIT", "STORE_FULL", "TOO_MANY"].includes(error.reason)

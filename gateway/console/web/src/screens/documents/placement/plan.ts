@@ -1,8 +1,10 @@
+import { announce } from "@granary/announce";
 import { escapePath } from "@granary/names";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Folder } from "@v1/access_rule_pb";
-import type { Document } from "@v1/document_pb";
+import { type Document, DocumentService } from "@v1/document_pb";
+import { api } from "../../../api/calls";
 import type { PickedFile } from "../filePicker";
 import { getFolder, originPrefixOf } from "../folders/listing";
 import { joinPath, topLevel } from "../folders/paths";
@@ -76,7 +78,19 @@ async function hasContent(document: Document, file: File): Promise<boolean> {
   if (file.size !== Number(document.sizeBytes) || file.size > maxHashedBytes) {
     return false;
   }
-  return bytesToHex(sha256(new Uint8Array(await file.arrayBuffer()))) === document.sha256;
+  return (await hashOf(file)) === document.sha256;
+}
+
+async function hashOf(file: File): Promise<string> {
+  return bytesToHex(sha256(new Uint8Array(await file.arrayBuffer())));
+}
+
+/** Lets the server restrict the folders of new files first, if they are a known tree under another path. */
+export function announcePlaced(kb: string, placed: PlacedFile[]): Promise<void> {
+  const arrivals = placed
+    .filter((file) => !file.replaces && !isLoose(file))
+    .map(({ origin, file }) => ({ origin, sha256: file.size <= maxHashedBytes ? () => hashOf(file) : undefined }));
+  return announce(arrivals, (files) => api(DocumentService).announceFiles({ parent: kb, files }));
 }
 
 /** Returns all files of a plan, with a number in the name of each whose place is taken. */

@@ -8,7 +8,7 @@ import type { PickedFile } from "../filePicker";
 import { isOutage } from "../uploadQueue";
 import { ConflictDialog } from "./ConflictDialog";
 import type { PlacedFile } from "./namesakes";
-import { type Plan, planUpload } from "./plan";
+import { announcePlaced, type Plan, planUpload } from "./plan";
 
 interface Batch {
   folder: string;
@@ -17,15 +17,24 @@ interface Batch {
   send(files: PlacedFile[]): void;
 }
 
+interface Placed {
+  batch: Batch;
+  files: PlacedFile[];
+}
+
 /** Decides which document each picked file becomes, and asks if its name exists. The caller renders `prompt`. */
 export function usePlacement(kb: string, hasRule = false): { place(batch: Batch): void; prompt: ReactNode } {
   const [questions, setQuestions] = useState<{ plan: Plan; batch: Batch }[]>([]);
   const [answered, setAnswered] = useState(0);
+  const start = useMutation({
+    mutationFn: ({ files }: Placed) => untilReachable(() => announcePlaced(kb, files)),
+    onSuccess: (_, { batch, files }) => batch.send(files),
+  });
   const check = useMutation({
     mutationFn: ({ folder, files }: Batch) => untilReachable(() => planUpload(kb, folder, files)),
     onSuccess(plan, batch) {
       if (plan.conflicts.length === 0) {
-        batch.send(plan.ready);
+        start.mutate({ batch, files: plan.ready });
       } else {
         setQuestions((earlier) => [...earlier, { plan, batch }]);
       }
@@ -36,12 +45,13 @@ export function usePlacement(kb: string, hasRule = false): { place(batch: Batch)
   const next = () => setAnswered(answered + 1);
   const prompt = (
     <>
-      {check.isPending && (
+      {(check.isPending || start.isPending) && (
         <Text size="sm" role="status">
           Checking for existing names…
         </Text>
       )}
       {check.isError && <ErrorAlert error={check.error} retry={() => check.mutate(check.variables)} />}
+      {start.isError && <ErrorAlert error={start.error} retry={() => start.mutate(start.variables)} />}
       {question && (
         <ConflictDialog
           key={answered}
@@ -49,7 +59,7 @@ export function usePlacement(kb: string, hasRule = false): { place(batch: Batch)
           plan={question.plan}
           hasRule={hasRule}
           onDecide={(files) => {
-            question.batch.send(files);
+            start.mutate({ batch: question.batch, files });
             next();
           }}
           onClose={next}
