@@ -71,6 +71,7 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 		if err := r.replayConnectorRules(ctx, rules); err != nil {
 			return err
 		}
+		r.hideLostSources(ctx, rules)
 	}
 
 	for d := range present.Documents.All {

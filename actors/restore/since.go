@@ -143,6 +143,9 @@ func (c *copier) reapply(ctx context.Context) error {
 		if err := c.keepFolderRules(rules); err != nil {
 			return err
 		}
+		if err := c.hideLostSources(rules); err != nil {
+			return err
+		}
 		if err := c.keepFieldsHidden(present); err != nil {
 			return err
 		}

@@ -234,32 +234,3 @@ func (ac *Access) reviewedAccess(d *Document, e *DocumentVerified) (before, afte
 	policy := ac.Policy()
 	return policy.Resolve(d.Access()), policy.Resolve(&AccessRule{combined: &combinedRule{rules: rules}})
 }
-
-// ApartFromSources returns a verified answer as if it inherited nothing from the sources that it had in an earlier
-// state. A copy of that state binds their rules itself, so it must not get them as the answer's own. What remains is
-// the rules of the sources that were added since, if they cover the earlier text.
-func (d *Document) ApartFromSources(earlier *Document) *Document {
-	if d.inherited == nil || earlier.Verification == nil {
-		return d
-	}
-
-	added := &combinedRule{}
-	for _, s := range d.Verification.Sources {
-		hasID := func(o VerifiedSource) bool { return o.ID == s.ID }
-		if slices.ContainsFunc(earlier.Verification.Sources, hasID) || d.predatesSources(earlier.Version) {
-			continue
-		}
-
-		at := slices.IndexFunc(d.inherited.sources, func(source *Document) bool { return source.ID == s.ID })
-		if at >= 0 {
-			added.rules = append(added.rules, s.rules(d.inherited.sources[at])...)
-		} else if s.WasRestricted {
-			added.rules = append(added.rules, nobodyRule())
-		}
-	}
-
-	d = d.clone()
-	d.Verification = nil
-	d.inherit(added)
-	return d
-}
