@@ -61,7 +61,7 @@ func NewAccessChange(k *KB, subject RuleSubject, events []Event) *AccessChange {
 			c.connectorRule = e.Access
 		case *DocumentAccessChanged:
 			c.changed[e.ID] = e
-			c.answers = slices.AppendSeq(c.answers, maps.Keys(k.verified.bySource[e.ID]))
+			c.answers = slices.AppendSeq(c.answers, maps.Keys(k.Verified.bySource[e.ID]))
 		case *DocumentAdded:
 			if e.Access != nil && ac.docs.get(e.ID) == nil {
 				c.added = append(c.added, e)
