@@ -153,10 +153,11 @@ func (r *AccessRule) alwaysImplies(o *AccessRule) bool {
 // applyRules changes the rules of some folders, and binds them in one pass over the documents.
 func (f *Folders) applyRules(seq int64, rules ...FolderRule) {
 	a := f.access.ensureState()
-	before := a.policy
+	before, all := a.policy, slices.Clone(a.policy.folders)
 	for _, r := range rules {
-		a.policy = a.policy.withFolderRule(new(FolderRuleSet(r)))
+		all = setFolderRule(all, r)
 	}
+	a.policy = a.policy.withFolders(all)
 	a.policy.Revision = seq
 	a.rebindings++
 

@@ -36,7 +36,7 @@ type follower struct {
 	canShare bool           // otherwise each new path gets a copy of the rule, as the previous format has it
 	arriving map[string]int // see [arrivals.files]; nil for a connector's run, whose moves lead only to new folders
 
-	before, policy Policy
+	before, policy Policy          // the latter changes in place, so only its lookups by path are valid
 	changed        map[string]bool // paths
 	result         Following
 
@@ -57,8 +57,10 @@ type carriedRule struct {
 }
 
 func (f *Folders) newFollower(canShare bool) *follower {
-	policy := f.access.Policy()
-	return &follower{Folders: f, canShare: canShare, before: policy, policy: policy, changed: make(map[string]bool)}
+	fl := &follower{Folders: f, canShare: canShare, before: f.access.Policy(), changed: make(map[string]bool)}
+	fl.policy = fl.before
+	fl.policy.folders, fl.policy.foldersByName = slices.Clone(fl.before.folders), nil
+	return fl
 }
 
 // FollowRenames decides which rules follow the folders that a connector's run has found renamed.
@@ -182,10 +184,11 @@ func (fl *follower) coveredByTargets(carried []carriedRule) map[string][]string 
 // carry gives a new path a rule. covered has the folders whose documents that would restrict.
 func (fl *follower) carry(c carriedRule, covered []string) error {
 	source, target := fl.policy.Folder(c.rule.Folder), fl.policy.Folder(c.move.To)
-	isSource := func(r FolderRule) bool {
-		return r.Share == source.Share && r.Access.ID == source.Access.ID && (r.Share != 0 || fl.changed[r.Folder])
-	}
-	if slices.ContainsFunc(fl.policy.Covering(target.Folder), isSource) {
+	hasItAlready := slices.ContainsFunc(fl.policy.folders, func(r FolderRule) bool {
+		isSame := r.Share == source.Share && r.Access.ID == source.Access.ID && (r.Share != 0 || fl.changed[r.Folder])
+		return isSame && FolderCovers(r.Folder, target.Folder)
+	})
+	if hasItAlready {
 		return nil
 	}
 
@@ -274,7 +277,7 @@ func (fl *follower) share(source FolderRule, path string, isNew bool) {
 }
 
 func (fl *follower) set(r FolderRule) {
-	fl.policy = fl.policy.withFolderRule(new(FolderRuleSet(r)))
+	fl.policy.folders = setFolderRule(fl.policy.folders, r)
 	fl.changed[r.Folder] = true
 }
 

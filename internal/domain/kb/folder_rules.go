@@ -102,21 +102,25 @@ func (p Policy) AllowsDraft(r *Reader, s *DraftSource) bool {
 
 // withFolderRule returns the policy after an event. It copies the list, which searches may be reading.
 func (p Policy) withFolderRule(e *FolderRuleSet) Policy {
-	at, found := p.findFolder(e.Folder)
-	p.folders = slices.Clone(p.folders)
+	return p.withFolders(setFolderRule(slices.Clone(p.folders), FolderRule(*e)))
+}
+
+// setFolderRule changes an ordered list in place, as a [FolderRuleSet] does.
+func setFolderRule(rules []FolderRule, now FolderRule) []FolderRule {
+	at, found := Policy{folders: rules}.findFolder(now.Folder)
 	if found {
-		p.folders = slices.Delete(p.folders, at, at+1)
+		rules = slices.Delete(rules, at, at+1)
 	}
-	if e.Access != nil {
-		p.folders = slices.Insert(p.folders, at, FolderRule(*e))
+	if now.Access != nil {
+		rules = slices.Insert(rules, at, now)
 	}
 
-	for i, r := range p.folders {
-		if e.Share != 0 && r.Share == e.Share {
-			p.folders[i].Access, p.folders[i].KeepWhenMoved = e.Access, e.KeepWhenMoved
+	for i, r := range rules {
+		if now.Share != 0 && r.Share == now.Share {
+			rules[i].Access, rules[i].KeepWhenMoved = now.Access, now.KeepWhenMoved
 		}
 	}
-	return p.withFolders(p.folders)
+	return rules
 }
 
 func (p Policy) withFolders(rules []FolderRule) Policy {
