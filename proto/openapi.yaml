@@ -29,7 +29,7 @@ tags:
       one file to any number of knowledge bases; its content is stored and counted once.
 
       A caller with a tenant-wide role can use all files of the tenant. Other callers can use only the
-      files that they uploaded.
+      files that they uploaded. A private file, see FileSpec.purpose, is only for its uploader.
   - name: DraftService
     description: |-
       Stages sources in a draft, so that you can preview their chunks and estimate their cost before
@@ -3343,7 +3343,8 @@ paths:
       operationId: listFrequentQueries
       summary: Lists up to 100 queries that were searched for in the last 30 days, most frequent first
       description: |-
-        Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+        Lists up to 100 queries that were searched for in the last 30 days, most frequent first. A
+        member's query is listed once three members have made it.
 
         Required role: editor.
       x-granary-role: editor
@@ -5751,9 +5752,10 @@ paths:
       tags:
         - MemberService
       operationId: deleteMember
-      summary: Removes a member with their sessions, roles and groups
+      summary: Removes a member with their sessions, roles and groups, and erases their conversations, stored answers and private files
       description: |-
-        Removes a member with their sessions, roles and groups. API keys that they created stay valid
+        Removes a member with their sessions, roles and groups, and erases their conversations, stored
+        answers and private files. API keys that they created stay valid
         unless revokeApiKeys is set, and the header Granary-Warning lists them.
 
         Errors: NOT_FOUND (MEMBER_NOT_FOUND).
@@ -6836,6 +6838,8 @@ paths:
       description: |-
         Returns the data that the tenant holds about one end user, for a subject access request.
 
+        Errors: FAILED_PRECONDITION (USER_AMBIGUOUS).
+
         Required role: admin.
       x-granary-role: admin
       requestBody:
@@ -6860,14 +6864,14 @@ paths:
       tags:
         - ErasureService
       operationId: eraseEndUser
-      summary: Permanently deletes one end user's feedback in all knowledge bases, and their stored conversations
+      summary: Permanently deletes one end user's feedback in all knowledge bases, their stored conversations and their private files
       description: |-
-        Permanently deletes one end user's feedback in all knowledge bases, and their stored
-        conversations. A member is removed first, as by DeleteMember. Apart from that, groups, roles,
-        access rules and the audit log are not changed. If the call fails, repeat it: the receipt counts
-        what that call erased.
+        Permanently deletes one end user's feedback in all knowledge bases, their stored conversations
+        and their private files. A member is removed first, as by DeleteMember. Apart from that, groups,
+        roles, access rules and the audit log are not changed. If the call fails, repeat it: the receipt
+        counts what that call erased.
 
-        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        Errors: FAILED_PRECONDITION (USER_AMBIGUOUS, UPGRADE_UNFINISHED).
 
         Required role: admin.
       x-granary-role: admin
@@ -12386,6 +12390,9 @@ components:
           pattern: ^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 134
+        includePrivate:
+          description: Lets an admin of the whole tenant get another person's private file, as for their export.
+          type: boolean
     DownloadFileResponse:
       type: object
       properties:
@@ -12592,13 +12599,51 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Feedback"
+    EndUserFile:
+      description: A private file that an end user has uploaded.
+      type: object
+      properties:
+        file:
+          $ref: "#/components/schemas/File"
+        content:
+          description: |-
+            Empty if it does not fit into the 2 MiB that an export has for all files. Then call DownloadFile
+            with includePrivate.
+          type: string
+          contentEncoding: base64
+    EndUserIdentity:
+      description: The person whom an export or an erasure has meant.
+      type: object
+      properties:
+        name:
+          description: Means only this person. For a present or former member, it has the format member:{id}.
+          type: string
+        description:
+          description: Says who that is, such as "the member kim@example.com".
+          type: string
+        email:
+          description: The present or last address of a member.
+          type: string
+        removeTime:
+          description: Set if they were no longer a member when the call began.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        ids:
+          description: The subjects and addresses under which their data was looked up.
+          type: array
+          items:
+            type: string
     EraseEndUserRequest:
       type: object
       required:
         - user
       properties:
         user:
-          description: The user of scoped tokens and of asUser, the subject of access tokens, or a member's address.
+          description: |-
+            The user of scoped tokens and of asUser, the subject of access tokens, an address that a member
+            has or has had, or the name of an EndUserIdentity.
           type: string
           pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
           minLength: 1
@@ -12609,10 +12654,16 @@ components:
         receipt:
           $ref: "#/components/schemas/ErasureReceipt"
         warnings:
-          description: Says so if nothing was stored about the user.
+          description: Says what was left alone, or that nothing was stored about the user.
           type: array
           items:
             type: string
+        person:
+          $ref: "#/components/schemas/EndUserIdentity"
+        erasedFiles:
+          description: The number of erased private files. Each has a receipt of its own.
+          type: string
+          format: int64
     ErasureCounts:
       description: The number of erased items by type.
       type: object
@@ -12891,6 +12942,7 @@ components:
                       - UPLOAD_INVALID
                       - UPLOAD_TOO_LARGE
                       - URL_NOT_VALID
+                      - USER_AMBIGUOUS
                       - VECTOR_INVALID
                       - VECTOR_OPERATION_LIMIT
                       - VECTOR_REQUIRED
@@ -13195,7 +13247,9 @@ components:
         - user
       properties:
         user:
-          description: The user of scoped tokens and of asUser, the subject of access tokens, or a member's address.
+          description: |-
+            The user of scoped tokens and of asUser, the subject of access tokens, an address that a member
+            has or has had, or the name of an EndUserIdentity.
           type: string
           pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
           minLength: 1
@@ -13224,6 +13278,18 @@ components:
           description: Set if the user is a member.
         loggedQuestions:
           description: The user's questions in a named answer log, and those of the answers that they shared by token.
+          type: array
+          items:
+            type: string
+        person:
+          $ref: "#/components/schemas/EndUserIdentity"
+          description: Unset if nothing was found.
+        files:
+          type: array
+          items:
+            $ref: "#/components/schemas/EndUserFile"
+        warnings:
+          description: Says what was left out, because it is another holder's of the same address.
           type: array
           items:
             type: string
@@ -13612,7 +13678,9 @@ components:
           type: string
           maxLength: 1024
         purpose:
-          description: A label of your choice, for filtering ListFiles.
+          description: |-
+            A label of your choice, for filtering ListFiles. With user_data or vision, the file is private to
+            its uploader, unless that is an API key.
           type: string
           pattern: ^([A-Za-z0-9][A-Za-z0-9._-]*)?$
           maxLength: 64
@@ -13883,6 +13951,7 @@ components:
           type: string
           format: int64
         lastTime:
+          description: The start of the day (UTC) of its last use.
           type: string
           format: date-time
           examples:
@@ -14525,6 +14594,9 @@ components:
           pattern: ^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 134
+        includePrivate:
+          description: Lets an admin of the whole tenant get another person's private file, as for their export.
+          type: boolean
     GetFileResponse:
       type: object
       properties:
@@ -19972,7 +20044,7 @@ components:
           type: string
           format: int64
         lastTime:
-          description: When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+          description: When it last happened. A question without an author has only its day (UTC).
           type: string
           format: date-time
           examples:
@@ -20514,7 +20586,9 @@ components:
           type: string
           format: int64
         unanswered:
-          description: Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
+          description: |-
+            Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
+            Those of members count only by the day.
           type: string
           format: int64
         meanLatency:
@@ -22262,6 +22336,7 @@ components:
           type: string
           format: int64
         lastTime:
+          description: The start of the day (UTC) of its last use.
           type: string
           format: date-time
           examples:

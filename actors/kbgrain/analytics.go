@@ -218,19 +218,31 @@ func listFrequent(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
-// searchLogFor returns where a search is counted. The question of an answer is left to [recordQuestion].
-func searchLogFor(m *nodev1.KnowledgeBaseCall, log retrieval.SearchLog) retrieval.SearchLog {
-	if m.GetHeader().GetForAnswer() {
-		return withoutQueries{log}
+// memberOf returns the subject of the member who calls, or "" for an application or a visitor.
+func memberOf(h *nodev1.Header) string {
+	if h.GetByMember() {
+		return h.GetPrincipal()
 	}
-	return log
+	return ""
 }
 
-type withoutQueries struct{ log retrieval.SearchLog }
+// searchCounter is the [searchlog.Recorder] of an owner, or a replica's way to it.
+type searchCounter interface {
+	Searched(member, query string, took time.Duration, answered bool)
+}
+
+// callLog counts the search of one call.
+type callLog struct {
+	counter searchCounter
+	header  *nodev1.Header
+}
 
 // Searched implements [retrieval.SearchLog].
-func (w withoutQueries) Searched(_ string, took time.Duration, _ bool) {
-	w.log.Searched("", took, true)
+func (l callLog) Searched(query string, took time.Duration, answered bool) {
+	if l.header.GetForAnswer() { // its question is left to [recordQuestion]
+		query, answered = "", true
+	}
+	l.counter.Searched(memberOf(l.header), query, took, answered)
 }
 
 func recordQuestion(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
@@ -239,7 +251,7 @@ func recordQuestion(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		Question:   r.GetQuestion(),
 		Unanswered: r.GetUnanswered(),
 		Shared:     r.GetShared(),
-		Anonymous:  r.GetAnonymous(),
+		Member:     memberOf(m.GetHeader()),
 	}
 	if g.cfg.Allows(kb.FeaturePartialAnswers) {
 		asked.PartlyAnswered, asked.OpenPart = r.GetPartlyAnswered(), r.GetOpenPart()

@@ -83,8 +83,7 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 			continue
 		}
 		f, ok := files[id]
-		if !ok || !f.Unexpired(b.cfg.Now()) ||
-			!h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
+		if !ok || !f.Unexpired(b.cfg.Now()) || !mayUseFile(h, a, f) {
 			return nil, tenant.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}
@@ -100,6 +99,14 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 		}
 	}
 	return m, nil
+}
+
+// mayUseFile reports whether a caller may create a document from a file. The import of a tenant also brings back the
+// documents that members have created from their private files.
+func mayUseFile(h *nodev1.Header, a *nodev1.AddDocument, f tenant.File) bool {
+	grants := wire.GrantsOf(h)
+	isTenantImport := a.GetDistinct() && tenant.AllowsTenant(grants, tenant.RoleAdmin)
+	return h.GetInternal() || isTenantImport || f.Allows(h.GetPrincipal(), grants, tenant.RoleViewer)
 }
 
 // withoutResolvedFiles returns a call whose files are looked up again. A document that was there at the first lookup

@@ -63,7 +63,7 @@ func (r *replica) newTarget(m *nodev1.KnowledgeBaseCall, request *retrieval.Requ
 	g.describeState(&t, r.reads.latest.GetInterimTimeLeft)
 
 	if countsInAnalytics(m) {
-		t.Log = searchLogFor(m, replicaLog{r, t.Scope.UID})
+		t.Log = callLog{replicaLog{r, t.Scope.UID}, m.GetHeader()}
 	}
 	ok := mirror.index.Select(&t)
 	return t, ok
@@ -90,9 +90,9 @@ type replicaLog struct {
 	uid     string
 }
 
-// Searched implements [retrieval.SearchLog].
-func (l replicaLog) Searched(query string, took time.Duration, answered bool) {
-	s := &nodev1.LoggedSearch{Query: query, Took: durationpb.New(took), Answered: answered}
+// Searched implements [searchCounter].
+func (l replicaLog) Searched(member, query string, took time.Duration, answered bool) {
+	s := &nodev1.LoggedSearch{Query: query, Took: durationpb.New(took), Answered: answered, Member: member}
 	l.replica.post(func() { l.replica.reads.record(l.uid, s) })
 }
 

@@ -166,7 +166,7 @@ func readIndex(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 	if g.kb.Exists() == nil && request.GetUid() == g.kb.UID() {
 		for _, s := range request.GetSearches() {
-			w.searchLog.recorder().Searched(s.GetQuery(), s.GetTook().AsDuration(), s.GetAnswered())
+			w.searchLog.recorder().Searched(s.GetMember(), s.GetQuery(), s.GetTook().AsDuration(), s.GetAnswered())
 		}
 	}
 

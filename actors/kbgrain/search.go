@@ -241,7 +241,7 @@ func (s *searchCall) resolveConfig() bool {
 	w.vectors.adopt()
 
 	if countsInAnalytics(s.msg) {
-		s.target.Log = searchLogFor(s.msg, w.searchLog.recorder())
+		s.target.Log = callLog{w.searchLog.recorder(), s.msg.GetHeader()}
 	}
 	return true
 }
@@ -263,7 +263,8 @@ func (s *searchCall) logSharedQuery() bool {
 	}
 
 	if s.target.Log != nil && !s.msg.GetHeader().GetForAnswer() {
-		s.g.work.searchLog.recorder().RecordShared(s.msg.GetSearch().GetQuery(), answered)
+		member := memberOf(s.msg.GetHeader())
+		s.g.work.searchLog.recorder().RecordShared(member, s.msg.GetSearch().GetQuery(), answered)
 	}
 	s.call.Reply(
 		&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &granaryv1.SearchResponse{}}},

@@ -66,6 +66,9 @@ func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
 	if _, err := j.followJournal(ctx, j.sourceTenantJournal()); err != nil {
 		return false, err
 	}
+	if err := j.readHolders(ctx); err != nil {
+		return false, err
+	}
 
 	err = j.warnIfTenantIsLost(ctx)
 	return err == nil && !j.isTenantLost, err

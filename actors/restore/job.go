@@ -75,6 +75,7 @@ type job struct {
 
 	erased       map[string]time.Time        // by target: the last deletion since the backup
 	oldReceipts  map[string]bool             // by name: those of erasures that precede the backup
+	holders      *holders                    // of the ids of erased users; may be nil
 	positions    map[storeapi.Identity]int64 // how far each journal of the cluster was searched for deletions
 	isTenantLost bool                        // the cluster lacks the source tenant's history, and the result says so
 

@@ -42,6 +42,9 @@ func (j *job) repeatUserErasures(ctx context.Context) error {
 			j.noteDeletion(r.Target, r.RequestTime)
 		}
 	})
+	if err == nil {
+		err = j.readHolders(ctx)
+	}
 	for i := 0; err == nil && i < len(j.copies); i++ {
 		err = ignoreNotFound(j.eraseLateFeedback(ctx, j.copies[i]))
 	}

@@ -16,9 +16,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/tenantgrain"
-	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -31,9 +29,8 @@ type ReplayConfig struct {
 	Config
 	// DryRun lists the items and changes nothing. It needs an Asker only to list drafts.
 	DryRun bool
-	// Conversations holds end users' conversations, under the prefix for the target of their receipt.
-	Conversations      storeapi.TTLStore
-	ConversationPrefix func(target string) string
+	// Conversations holds what end users have asked.
+	Conversations storeapi.TTLStore
 }
 
 // replayer repeats what a newer backup has erased and revoked, through ordinary calls to the grains.
@@ -99,7 +96,7 @@ func (r replayer) replayTenant(ctx context.Context) error {
 	if _, err := r.eachMissed(ctx, id, func(_ time.Time, e kb.Event) { missed = append(missed, e) }); err != nil {
 		return err
 	}
-	err = errors.Join(r.replayContent(ctx, present, missed), r.eraseConversations(ctx), r.eraseAnswerLog(ctx, missed))
+	err = errors.Join(r.replayContent(ctx, present, missed), r.eraseUsers(ctx), r.eraseAnswerLog(ctx, missed))
 	for _, e := range present.MissedRevocations(newer, missed) { // last, because a suspended tenant refuses writes
 		r.revoke(ctx, e)
 	}
@@ -224,72 +221,6 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 		}
 	}
 	r.repeatInTenant(ctx, item, call)
-}
-
-// removeMember erases a member's conversations, and then makes the call that removes them. In that order a replay that
-// fails in between can be repeated.
-func (r replayer) removeMember(ctx context.Context, e *tenant.MemberRemoved, removal *nodev1.TenantCall) error {
-	subjects := e.Subjects
-	if len(subjects) == 0 {
-		subjects = []string{e.Email}
-	}
-
-	history := chathistory.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
-	for _, subject := range subjects {
-		if _, err := history.EraseUser(ctx, kb.UserTarget(subject)); err != nil {
-			return err
-		}
-		if _, err := r.answerLog().EraseUser(ctx, kb.UserTarget(subject)); err != nil {
-			return err
-		}
-	}
-
-	_, err := r.askTenant(ctx, "", removal)
-	return err
-}
-
-func (r replayer) eraseConversations(ctx context.Context) error {
-	for target := range r.erased {
-		if !strings.HasPrefix(target, userPrefix) {
-			continue
-		}
-		history := chathistory.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}
-		saved, err := history.ListOfUser(ctx, target)
-		if err != nil {
-			return err
-		}
-		for _, c := range saved {
-			r.repeat(target, func() error { return history.Shorten(ctx, c.Turns, 0) })
-		}
-
-		logged, err := r.answerLog().ListOfUser(ctx, target)
-		if err != nil {
-			return err
-		}
-		if len(logged) > 0 {
-			r.repeat(target, func() error { return r.answerLog().Erase(ctx, logged...) })
-		}
-
-		keys, err := r.cfg.Conversations.ListEntries(ctx, r.tenant(), r.cfg.ConversationPrefix(target))
-		if err != nil {
-			return err
-		}
-		for _, key := range keys {
-			r.repeat(target, func() error {
-				if err := history.Attachments().Erase(ctx, key); err != nil {
-					return err
-				}
-				if err := (answertext.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}).Delete(
-					ctx,
-					key,
-				); err != nil {
-					return err
-				}
-				return r.cfg.Conversations.DeleteEntry(ctx, r.tenant(), key)
-			})
-		}
-	}
-	return nil
 }
 
 // eachMissed visits the events of the backup that follow the last one that the cluster has too, and returns that one's

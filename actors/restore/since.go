@@ -59,13 +59,6 @@ func (j *job) staysErased(name string, created time.Time) bool {
 	return erased && !at.Before(created) && j.withhold(name)
 }
 
-// isUserErased is staysErased for what a subject wrote at a time.
-func (j *job) isUserErased(subject string, at time.Time) bool {
-	return slices.ContainsFunc(kb.UserIDsOf(subject), func(id string) bool {
-		return j.staysErased(kb.UserTarget(id), at)
-	})
-}
-
 // finish completes the result.
 func (j *job) finish() *granaryv1.RestoreBackupResponse {
 	slices.Sort(j.result.Withheld)

@@ -75,6 +75,9 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 		if !cmd.isRepetition && g.cfg.Allows(kb.FeatureHandovers) {
 			events = g.tenant.WithHandovers(events, g.cfg.Now())
 		}
+		if !g.cfg.Allows(kb.FeatureFormerSubjects) {
+			tenant.DropFormerSubjects(events)
+		}
 		if cmd.after == nil && tenant.ChangesPeriods(events) {
 			cmd.after = g.publishSettings
 		}

@@ -31,7 +31,8 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 		switch {
 		case g.tenant.IsDeletingFile(id):
 			g.ensureFileWork().afterDeleted(c, id, func() { c.Reply(doneReply(), nil) })
-		case len(found) == 0 || !found[0].Unexpired(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleEditor):
+		case len(found) == 0, !found[0].Unexpired(g.cfg.Now()),
+			!h.GetInternal() && !found[0].MayDelete(h.GetPrincipal(), wire.GrantsOf(h)):
 			g.answer(c, errorReply(tenant.NoFile(id)))
 		default:
 			g.record(c, h, []kb.Event{g.tenant.DeleteFile(found[0], h.GetPrincipal(), g.cfg.Now())}, doneReply,

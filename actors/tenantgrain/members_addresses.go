@@ -53,3 +53,19 @@ func periodProtos(t *tenant.Tenant) (out []*nodev1.AddressPeriod) {
 	}
 	return out
 }
+
+func personProtos(people []tenant.Person) (out []*nodev1.Person) {
+	for _, p := range people {
+		person := &nodev1.Person{Name: p.Name, Address: p.Address, RemoveTime: wire.Timestamp(p.Removed)}
+		for _, c := range p.Claims {
+			person.Claims = append(person.Claims, &nodev1.Claim{
+				Id:             c.ID,
+				ViaApplication: c.ViaApplication,
+				Since:          wire.Timestamp(c.Since),
+				Until:          wire.Timestamp(c.Until),
+			})
+		}
+		out = append(out, person)
+	}
+	return out
+}

@@ -99,6 +99,7 @@ func (p *singleSignOn) addToken(q *nodev1.GetAccess, out *nodev1.Access) {
 	}
 	if q.GetAllSubjects() {
 		out.Person.Subjects = append(out.Person.Subjects, p.tenant.SSO().LaterSubjects(subject)...)
+		out.Person.Candidates = personProtos(p.tenant.People().Find(subject))
 	}
 }
 

@@ -109,6 +109,7 @@ func (auth *Authenticator) actForPerson(ctx context.Context, p *Principal, key *
 	member.noteTenant(t.access, t.checkedAt)
 
 	p.Subject, p.Member, p.User = member.Subject, member.Member, ""
+	p.memberID = member.Person.GetMemberId()
 	if p.Member == "" {
 		p.User = p.delegation.address
 		p.Subject = tenant.EndUserSubject + p.User

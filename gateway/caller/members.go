@@ -131,6 +131,9 @@ func SubjectOf(a *nodev1.Access) string {
 // session is the member's address.
 func (p Principal) TokenSubject() string { return cmp.Or(p.linkedSubject, p.Member, p.Subject) }
 
+// MemberID returns the id of the member who calls, or for whom a key acts. It is "" for anybody else.
+func (p Principal) MemberID() string { return cmp.Or(p.memberID, p.Person.GetMemberId()) }
+
 // userID returns the id by which role bindings and access rules name the caller.
 func (p Principal) userID() string { return cmp.Or(p.Member, p.TokenSubject()) }
 

@@ -93,6 +93,7 @@ type Principal struct {
 	appScope string // the only knowledge base that the app may read; "" for all of the member's
 
 	delegation delegation // for whom an API key acts
+	memberID   string     // of the member for whom it acts
 
 	// ProviderVersion is set if the tenant's own identity provider issued the token, or the parent of a scoped token.
 	ProviderVersion   int64

@@ -55,13 +55,6 @@ type Blobs interface {
 	ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) ([]string, error)
 }
 
-// Files reads the files of tenants; [storeapi.FileStore] satisfies it.
-type Files interface {
-	// Files reads files by their ids; unknown ones are left out.
-	Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error)
-	ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error)
-}
-
 const (
 	// QuotaCheckBytes is the size from which an upload is checked against the storage quota while it arrives. Smaller ones
 	// are checked at the end, which lets a duplicate through at the limit.

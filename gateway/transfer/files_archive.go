@@ -29,7 +29,7 @@ const (
 func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 	var part *archive.Writer
 	var erased int64
-	f, after := content.NewFiles(s.Backend), ""
+	f, after := content.ArchivedFiles(s.Backend), ""
 	for {
 		page, err := f.ListFiles(e.ctx, &v1.ListFilesRequest{PageSize: archive.PageSize, PageToken: after})
 		if err != nil {
@@ -157,7 +157,7 @@ func (fi *fileImporter) keep() error {
 	if fi.im.spec.GetValidateOnly() {
 		return nil
 	}
-	f := content.NewFiles(fi.im.Backend)
+	f := content.ArchivedFiles(fi.im.Backend)
 	for _, d := range fi.list {
 		_, err := f.Find(fi.im.ctx, d.ID)
 		if apierror.Is(err, apierror.ReasonFileNotFound) {

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/oidctest"
 	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // The model knows people, where the server knows only addresses, accounts and SCIM users. Its steps are in
-// directory_steps_test.go.
+// directory_steps_test.go, and those about personal data in directory_data_test.go.
 
 // employee is a person as their employer knows them.
 type employee struct {
@@ -29,6 +30,9 @@ type employee struct {
 
 	subject   string // "" until they have signed in
 	isRemoved bool   // an admin has removed their member
+
+	session string // the token of their last sign-in
+	traces  []trace
 }
 
 func (e *employee) address() string { return e.nickname + "@example.com" }
@@ -68,6 +72,9 @@ type directoryModel struct {
 	people   []*employee
 	memos    map[string]memo
 	subjects map[string]*employee
+	llm      *llmtest.Server
+	erased   []trace
+	marks    int
 
 	backup   string
 	backedUp map[string]memo
@@ -76,7 +83,7 @@ type directoryModel struct {
 
 const contractorsID = "7c1e-90aa"
 
-func TestNobodyReadsWhatTheDirectoryForbidsOrIsLockedOut_M9_M7(t *testing.T) {
+func TestNobodyReadsWhatTheDirectoryForbidsOrIsLockedOut_M9_M7_M12(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of(40, 2) {
 		flavor := []oidctest.Flavor{oidctest.Entra, oidctest.Okta}[seed%2]
@@ -91,16 +98,19 @@ func TestNobodyReadsWhatTheDirectoryForbidsOrIsLockedOut_M9_M7(t *testing.T) {
 				m.restoreAndReplay()
 				for _, e := range m.people {
 					m.check(e)
+					m.export(e)
 				}
+				m.checkErased()
 			}
 		})
 	}
 }
 
 func newDirectoryModel(t *testing.T, flavor oidctest.Flavor, seed int) *directoryModel {
-	env := newBackupEnv(t)
+	env, llm := newBackupEnv(t), llmtest.Start(t, "It depends [1].")
 	m := &directoryModel{
-		company:  &company{Server: env.start("", allowLoopback), t: t},
+		company:  &company{Server: env.start("", allowLoopback, withLLM(llm)), t: t},
+		llm:      llm,
 		env:      env,
 		random:   rand.New(rand.NewPCG(uint64(seed), 0)),
 		isEntra:  flavor == oidctest.Entra,
@@ -134,7 +144,7 @@ func (m *directoryModel) provider() scimClient {
 func (m *directoryModel) takeSteps(n int) {
 	for end := len(m.history) + n; len(m.history) < end; {
 		e := m.people[m.random.IntN(len(m.people))]
-		steps := []func(*employee){m.hire, m.comeBack, m.comeBack, m.deleteUser, m.remove, m.check}
+		steps := []func(*employee){m.hire, m.comeBack, m.comeBack, m.deleteUser, m.remove, m.check, m.export, m.erase}
 		if e.isActive {
 			steps = []func(*employee){
 				m.hire,
@@ -145,7 +155,9 @@ func (m *directoryModel) takeSteps(n int) {
 				m.share,
 				m.restate,
 				m.check,
-				m.check,
+				m.askPrivately,
+				m.askPrivately,
+				m.export,
 			}
 		}
 
@@ -190,6 +202,7 @@ func (m *directoryModel) check(e *employee) {
 		m.t.Fatalf("%s had the subject %q, and has got %q of %v", e.account, e.subject, subject, other)
 	}
 	e.subject, m.subjects[subject] = subject, e
+	e.session = res.GetSession().GetToken()
 
 	m.checkMemos(e)
 }

@@ -92,7 +92,7 @@ func (m *directoryModel) remove(e *employee) {
 	m.note(e, "is removed")
 	ok(m.Members.DeleteMember(m.t.Context(), &v1.DeleteMemberRequest{Name: e.address()}))(m.t)
 	e.user, e.isContractor = "", false
-	delete(m.subjects, e.subject) // its conversations are erased
+	m.forget(e, func(t trace) bool { return !t.isFeedback })
 	e.isRemoved = true
 	m.check(e)
 }
@@ -161,6 +161,12 @@ func (m *directoryModel) put(id string, added memo) {
 func (m *directoryModel) backUp() {
 	m.history = append(m.history, "backup")
 	m.backup, m.backedUp = m.env.create(m.Server), maps.Clone(m.memos)
+
+	for _, e := range m.people {
+		for i := range e.traces {
+			e.traces[i].isBackedUp = true
+		}
+	}
 }
 
 // restoreAndReplay loses the documents since the backup. The provider then sends only its active users again.
@@ -170,12 +176,13 @@ func (m *directoryModel) restoreAndReplay() {
 	m.Stop()
 
 	m.env.run(nil, "restore", m.backup, "--data", data, "--master-key-file", m.env.masterKey)
-	m.Server, m.memos = m.env.start(data, allowLoopback), m.backedUp
+	m.Server, m.memos = m.env.start(data, allowLoopback, withLLM(m.llm)), m.backedUp
 	m.env.run(m.Server, "replay", newer, "--yes")
 
 	m.client.RedirectURIs = []string{m.URL + "/console/sign-in/tenants/dev"}
 	m.idp.SetClient(m.client)
 	for _, e := range m.people {
+		e.traces = slices.DeleteFunc(e.traces, func(t trace) bool { return !t.isBackedUp })
 		if e.isActive {
 			m.provision(e)
 		}

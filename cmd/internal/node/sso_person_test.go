@@ -103,16 +103,17 @@ func converse(t *testing.T, c *nodetest.Clients, question string) {
 // expectHistory checks that a person and the export of their address have one conversation, with this question.
 func (c *company) expectHistory(address, token, question string) {
 	c.t.Helper()
-	own := ok(
-		c.as(token).Chats.ListConversations(c.t.Context(), &v1.ListConversationsRequest{}),
-	)(
-		c.t,
-	).GetConversations()
-	exported := ok(
-		c.Erasures.ExportEndUser(c.t.Context(), &v1.ExportEndUserRequest{User: address}),
-	)(
-		c.t,
-	).GetConversations()
+	ctx := c.t.Context()
+	own := ok(c.as(token).Chats.ListConversations(ctx, &v1.ListConversationsRequest{}))(c.t).GetConversations()
+
+	// Of several holders of an address, the present one is the last.
+	export, err := c.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: address})
+	if err != nil {
+		names := candidatesOf(c.t, err)
+		export = ok(c.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: names[len(names)-1]}))(c.t)
+	}
+
+	exported := export.GetConversations()
 	if len(own) != 1 || own[0].GetTitle() != question || len(exported) != 1 ||
 		!strings.Contains(exported[0].String(), question) {
 		c.t.Errorf("%s has %v, and exports %v, want %q", address, own, exported, question)

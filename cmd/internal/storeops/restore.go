@@ -11,7 +11,6 @@ import (
 
 	"granary.dev/granary/actors/restore"
 	"granary.dev/granary/gateway/apikey"
-	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -119,9 +118,8 @@ func (b *Backups) replayStaged(
 		for _, id := range tenants {
 			h.Tenant = id
 			result := restore.Replay(ctx, restore.ReplayConfig{
-				DryRun:             spec.GetValidateOnly(),
-				Conversations:      b.Store,
-				ConversationPrefix: service.ConversationPrefixOf,
+				DryRun:        spec.GetValidateOnly(),
+				Conversations: b.Store,
 				Config: restore.Config{
 					From:         staged,
 					To:           b.Store,

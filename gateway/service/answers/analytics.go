@@ -99,7 +99,7 @@ func (a *answerStream) recordQuestion(ctx context.Context, result answering.Resu
 
 	record := &nodev1.RecordQuestion{
 		Question:  a.req.GetQuestion(),
-		Anonymous: a.log == v1.AnswerLog_ANSWER_LOG_ANONYMOUS,
+		Anonymous: true,
 	}
 	question := cmp.Or(result.End.GetStandaloneQuestion(), a.req.GetQuestion())
 	switch {

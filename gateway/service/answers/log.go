@@ -160,6 +160,11 @@ func (s answers) keepRecord(ctx context.Context, id string, kind answerlog.Kind,
 	if r.User != "" {
 		user = kb.UserTarget(s.spellingsOf(r.User)[0])
 	}
+	if p := caller.FromContext(ctx).Principal; r.User != p.Subject { // an application has named the user
+		if subject := s.subjectBehind(ctx, r.User); subject != "" {
+			user = kb.UserTarget(subject)
+		}
+	}
 	key := answerlog.NewKey(id, kind, tag, user, time.Now())
 	r.ErasedWith = append(slices.Clone(r.ErasedWith), rpc.KnowledgeBasesPrefix+id)
 

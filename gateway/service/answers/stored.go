@@ -8,17 +8,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
 	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/answerlog"
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/personal"
 	"granary.dev/granary/internal/domain/principal"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -113,7 +115,11 @@ func (s answers) conversationKeys(ctx context.Context, user *v1.EndUser, id stri
 		if spelling != owner {
 			key = hash(principal.Normalize(principal.Fold(p.Subject)), principal.Fold(asUser))
 		}
-		keys = append(keys, service.ConversationPrefix(spelling)+key)
+		keys = append(keys, personal.StoredAnswerPrefix(kb.UserTarget(spelling))+key)
+	}
+
+	if subject := s.subjectBehind(ctx, cmp.Or(asUser, p.User)); subject != "" {
+		keys = slices.Insert(keys, 0, personal.StoredAnswerPrefix(kb.UserTarget(subject))+path.Base(keys[0]))
 	}
 	return append(keys, "answers/"+asGiven) // of release 0.3.0
 }

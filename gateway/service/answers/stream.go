@@ -105,6 +105,7 @@ func (a *answerStream) store(ctx context.Context, end *v1.AnswerEnd) {
 
 	if a.req.GetStore() {
 		a.storeForFollowUps(ctx)
+		a.answers.eraseIfRemoved(ctx)
 	}
 	conversations(a.answers).saveAnswer(ctx, a.saved, a.whole, a.sources)
 }

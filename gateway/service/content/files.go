@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
@@ -22,26 +22,13 @@ import (
 )
 
 // Files serves granary.v1.FileService. The tenant's grain decides writes; reads go to the store.
-type Files struct{ documents }
+type Files struct {
+	documents
+	withPrivate bool // an admin of the tenant also gets the private files of others
+}
 
 // storedFiles is how many files are read at a time, for a list.
 const storedFiles = 500
-
-// fileProto is a file as clients see it.
-func fileProto(f tenant.File) *v1.File {
-	out := &v1.File{
-		Name:        rpc.FilesPrefix + f.ID,
-		DisplayName: f.Name,
-		Purpose:     f.Purpose,
-		MediaType:   f.MediaType,
-		SizeBytes:   f.Size,
-		Sha256:      f.SHA256,
-		CreateTime:  timestamppb.New(f.Created),
-		Creator:     f.By,
-	}
-	out.ExpireTime = rpc.Timestamp(f.ExpireAt)
-	return out
-}
 
 // CreateFile implements the service.
 func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.CreateFileResponse, error) {
@@ -167,7 +154,7 @@ func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob storeapi.BlobIn
 	if err != nil {
 		return nil, rpc.ErrReply
 	}
-	return fileProto(f), nil
+	return service.FileProto(f), nil
 }
 
 // Find finds a file that the caller may view.
@@ -198,20 +185,27 @@ func (s Files) read(ctx context.Context, from func(tenant string) ([]storeapi.Fi
 		if broken != nil {
 			return nil, broken
 		}
-		if f.Unexpired(time.Now()) && f.Allows(p.Subject, p.Grants, tenant.RoleViewer) {
+		if f.Unexpired(time.Now()) && s.mayView(p, f) {
 			out = append(out, f)
 		}
 	}
 	return out, err
 }
 
+func (s Files) mayView(p caller.Principal, f tenant.File) bool {
+	isOwn := slices.Contains(p.Person.GetSubjects(), f.By) // also from before their account was linked
+	isExporting := s.withPrivate && tenant.AllowsTenant(p.Grants, tenant.RoleAdmin)
+	return isOwn || isExporting || f.Allows(p.Subject, p.Grants, tenant.RoleViewer)
+}
+
 // GetFile implements the service.
 func (s Files) GetFile(ctx context.Context, req *v1.GetFileRequest) (*v1.GetFileResponse, error) {
+	s.withPrivate = req.GetIncludePrivate()
 	f, err := s.Find(ctx, req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	return &v1.GetFileResponse{File: fileProto(f)}, nil
+	return &v1.GetFileResponse{File: service.FileProto(f)}, nil
 }
 
 // ListFiles implements the service.
@@ -255,7 +249,7 @@ func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 				out.NextPageToken = base64.RawURLEncoding.EncodeToString([]byte("f" + last))
 				return out, nil
 			}
-			out.Files = append(out.Files, fileProto(f))
+			out.Files = append(out.Files, service.FileProto(f))
 		}
 	}
 	return out, nil
@@ -267,6 +261,7 @@ func (s Files) DownloadFile(
 	req *v1.DownloadFileRequest,
 	stream granaryv1connect.FileServiceDownloadFileServerStream,
 ) error {
+	s.withPrivate = req.GetIncludePrivate()
 	f, err := s.Find(ctx, req.GetName())
 	if err != nil {
 		return err
@@ -277,7 +272,7 @@ func (s Files) DownloadFile(
 		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
 			next := &v1.DownloadFileResponse{Data: piece}
 			if first {
-				next.File = fileProto(f)
+				next.File = service.FileProto(f)
 			}
 			return stream.Send(next)
 		})
@@ -296,5 +291,7 @@ func (s Files) DeleteFile(ctx context.Context, req *v1.DeleteFileRequest) (*empt
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
-// NewFiles returns the service, which exports and imports use too.
-func NewFiles(b *service.Backend) Files { return Files{documents{b}} }
+// ArchivedFiles returns the service for a tenant's archive, which would lose the private files if it left them out.
+func ArchivedFiles(b *service.Backend) Files {
+	return Files{documents: documents{b}, withPrivate: true}
+}

@@ -14,7 +14,7 @@ func Register(s *connect.Server, b *service.Backend, types []*v1.ConnectorType, 
 	granaryv1connect.RegisterKnowledgeBaseServiceHandler(s, knowledgeBases{b})
 	granaryv1connect.RegisterDocumentServiceHandler(s, documentService{documents{b}, importer, inprocess.NewClient(s)})
 	granaryv1connect.RegisterAccessRuleServiceHandler(s, accessRules{b})
-	granaryv1connect.RegisterFileServiceHandler(s, NewFiles(b))
+	granaryv1connect.RegisterFileServiceHandler(s, Files{documents: documents{b}})
 	granaryv1connect.RegisterSiteServiceHandler(s, sites{b})
 	granaryv1connect.RegisterConnectorServiceHandler(s, connectors{b, types})
 	granaryv1connect.RegisterDraftServiceHandler(s, drafts{documents{b}})

@@ -14,10 +14,10 @@ import (
 	"granary.dev/granary/gateway/membertoken"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/answerlog"
+	"granary.dev/granary/gateway/service/personaldata"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/chathistory"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/personal"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -151,32 +151,24 @@ func (s members) DeleteMember(ctx context.Context, req *v1.DeleteMemberRequest) 
 	if len(subjects) == 0 { // a node of release 0.6.0
 		subjects = []string{tenant.NormalizeEmail(strings.TrimPrefix(req.GetName(), tenant.MemberPrefix))}
 	}
-	for _, subject := range subjects {
-		err = cmp.Or(err, s.eraseChatHistory(ctx, subject))
-	}
-	return &emptypb.Empty{}, err
+	return &emptypb.Empty{}, s.eraseContent(ctx, tenant.PersonOf(subjects...), req.GetName())
 }
 
-// eraseChatHistory erases the conversations of a removed member, so that the next holder of the address does not get them.
-func (s members) eraseChatHistory(ctx context.Context, subject string) error {
-	if s.cfg.Conversations == nil {
-		return nil
-	}
-
+// eraseContent erases what a removed member has asked and attached.
+func (s members) eraseContent(ctx context.Context, removed tenant.Person, name string) error {
 	// The removal is committed, so this must finish also if the caller has left.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
 	defer cancel()
-	history := chathistory.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
-	_, err := history.EraseUser(ctx, kb.UserTarget(subject))
-	if err == nil {
-		log := answerlog.Store{Entries: history.Entries, Tenant: history.Tenant}
-		_, err = log.EraseUser(ctx, kb.UserTarget(subject))
-	}
+
+	_, leftAlone, err := personaldata.Of(ctx, s.Backend, s.cfg.Conversations, removed).Erase(ctx, personal.Removal)
 	if err != nil {
 		s.Log.WarnContext(ctx, "failed to erase the conversations of a removed member", "error", err)
 		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-			"The member was removed, but their conversations could not be erased. Run: granary user erase %s", subject)
+			"The member was removed, but their conversations could not be erased. Run: granary user erase %s",
+			strings.TrimPrefix(name, tenant.MemberPrefix))
 	}
+
+	rpc.Warn(ctx, leftAlone...)
 	return nil
 }
 

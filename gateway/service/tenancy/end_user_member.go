@@ -2,25 +2,45 @@ package tenancy
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/service/personaldata"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// subjectsOf returns the subjects under which the data of an end user is stored. A member can have several.
-func (s erasures) subjectsOf(ctx context.Context, user string) ([]string, error) {
-	reply, err := s.askTenantUnkeyed(ctx, &nodev1.TenantCall{
-		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: user, AllSubjects: true}},
-	})
-	if subjects := reply.GetAccess().GetPerson().GetSubjects(); len(subjects) > 0 {
-		return subjects, nil
+// whileRemoving runs erase, and removes the person if they are a member. Otherwise the reply is nil. A member is stopped
+// first, so that they can add nothing more.
+func (s erasures) whileRemoving(
+	ctx context.Context,
+	p tenant.Person,
+	erase func() error,
+) (removal *nodev1.TenantReply, err error) {
+	if !p.IsMember() {
+		return nil, erase()
 	}
-	return []string{user}, err // a node of release 0.6.0 knows no others
+
+	if s.Allows(kb.FeatureFormerSubjects) || slices.Equal(p.IDs(), []string{p.Address}) {
+		if removal, err = s.removeMember(ctx, p.Address, false); err != nil {
+			return nil, err
+		}
+		return removal, erase()
+	}
+
+	// The tenant cannot record their other subjects yet, so a retry would not find those without the member.
+	wasActive, err := s.deactivateMember(ctx, p.Address)
+	if err == nil {
+		err = erase()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.removeMember(ctx, p.Address, wasActive)
 }
 
 // deactivateMember deactivates the member that an end user is, if any, and reports whether they were active.
@@ -68,19 +88,9 @@ func (s erasures) askAboutMember(
 	}
 
 	// A tenant on a node of the previous release does not know the operation, and has no members.
-	reply, err := s.askTenantUnkeyed(ctx, call)
+	reply, err := personaldata.AskTenant(ctx, s.Backend, call)
 	if apierror.Is(err, apierror.ReasonMemberNotFound) || apierror.Is(err, apierror.ReasonUnknownOperation) {
 		return nil, nil
 	}
 	return reply, err
-}
-
-// askTenantUnkeyed is [erasures.askUnkeyed] for the tenant.
-func (s erasures) askTenantUnkeyed(ctx context.Context, call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
-	h, err := caller.NewHeader(ctx, "")
-	if err != nil {
-		return nil, err
-	}
-	h.Method, h.IdempotencyKey = "", ""
-	return s.AskTenantWith(ctx, call, h)
 }

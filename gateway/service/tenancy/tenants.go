@@ -3,7 +3,9 @@ package tenancy
 import (
 	"context"
 
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/attachment"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,7 +28,8 @@ func (s tenants) GetUsage(ctx context.Context, req *v1.GetUsageRequest) (*v1.Get
 
 	usage := &v1.Usage{Quotas: reply.GetUsage().GetQuotas()}
 	if s.cfg.Conversations != nil {
-		attached, err := s.chatHistory(ctx).Attachments().Usage(ctx, "")
+		store := attachment.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
+		attached, err := store.Usage(ctx, "")
 		if err != nil { // the quotas are still of use while the store is unavailable
 			s.Log.WarnContext(ctx, "failed to measure the attachments", "error", err)
 		}

@@ -100,6 +100,7 @@ const (
 	ReasonLastAdmin             = "LAST_ADMIN"
 	ReasonTooMany               = "TOO_MANY"
 	ReasonMemberRequired        = "MEMBER_REQUIRED"
+	ReasonUserAmbiguous         = "USER_AMBIGUOUS"
 	ReasonAppsDisabled          = "APPS_DISABLED"
 	ReasonAuthorizationInvalid  = "AUTHORIZATION_INVALID"
 	ReasonAppClientInvalid      = "APP_CLIENT_INVALID"

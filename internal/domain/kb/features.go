@@ -91,6 +91,7 @@ const (
 	FeaturePartialAnswers
 	FeatureVectorRecords
 	FeatureFollowingRules
+	FeatureFormerSubjects
 
 	FeatureLiveRestore
 
@@ -208,6 +209,7 @@ var features = [featureCount]struct {
 	FeatureVectorRecords: {FormatNinth, "recording which collections of Qdrant a knowledge base has filled"},
 
 	FeatureFollowingRules: {FormatNinth, "`--keep-when-moved`, and sharing a rule between the paths of a moved folder"},
+	FeatureFormerSubjects: {FormatNinth, "remembering the subjects of removed members"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -47,6 +47,10 @@ type Period struct {
 
 	// Released means that its holder was removed while active, and may go on as the user of an application.
 	Released bool `json:"released,omitempty"`
+
+	// These tell people apart, see [People]. They need [kb.FeatureFormerSubjects].
+	Subjects   []string `json:"subjects,omitempty"`    // of its holder, if their removal has ended it
+	ReturnedAs string   `json:"returned_as,omitempty"` // the id of a later member who is the same person
 }
 
 // Name returns the principal that names the period wherever it is stated.
@@ -65,6 +69,14 @@ func (p Period) is(other Period) bool {
 func (p Period) movedTo(member string, now time.Time) Period {
 	p.Owner, p.Moved, p.Accounts = member, now, nil
 	return p
+}
+
+// passedOnTo is [Period.movedTo] for a member who is the same person as the period's owner.
+func (p Period) passedOnTo(member string, now time.Time) Period {
+	if p.Holder == p.Owner { // otherwise an admin has given them somebody else's grants
+		p.ReturnedAs = member
+	}
+	return p.movedTo(member, now)
 }
 
 // PeriodSet ends a period of an address, or gives its grants to another member.
@@ -111,6 +123,26 @@ func (a *Addresses) last(address string) Period {
 		return all[len(all)-1]
 	}
 	return Period{}
+}
+
+// lastHeld returns the latest period in which a member had an address, or the zero value.
+func (a *Addresses) lastHeld(address string) Period {
+	for _, p := range slices.Backward(a.periods[address]) {
+		if p.Holder != "" {
+			return p
+		}
+	}
+	return Period{}
+}
+
+// countHolders returns how often members other than one have given up an address.
+func (a *Addresses) countHolders(address, except string) (n int) {
+	for _, p := range a.periods[address] {
+		if p.Holder != "" && p.Holder != except {
+			n++
+		}
+	}
+	return n
 }
 
 func (a *Addresses) find(p Period) (at int, found bool) {

@@ -41,6 +41,15 @@ func (t *Tenant) WithHandovers(events []kb.Event, now time.Time) []kb.Event {
 	return events
 }
 
+// DropFormerSubjects removes from decided events what needs [kb.FeatureFormerSubjects].
+func DropFormerSubjects(events []kb.Event) {
+	for _, event := range events {
+		if e, ok := event.(*PeriodSet); ok {
+			e.Period.Subjects, e.Period.ReturnedAs = nil, ""
+		}
+	}
+}
+
 // ChangesPeriods reports whether knowledge bases need new [Addresses.Handovers] after some events.
 func ChangesPeriods(events []kb.Event) bool { return hasEvent[*PeriodSet](events) }
 
@@ -96,6 +105,7 @@ func (h *handovers) remove(e *MemberRemoved, isKeptOut bool) {
 	for at, p := range h.decided {
 		if p.Holder == e.ID {
 			h.decided[at].Released = !isKeptOut
+			h.decided[at].Subjects = append([]string{m.Subject()}, m.TokenSubjects...)
 		}
 	}
 
@@ -110,7 +120,7 @@ func (h *handovers) remove(e *MemberRemoved, isKeptOut bool) {
 		switch {
 		case p.Owner != e.ID:
 		case e.mergedInto != "":
-			h.set(p.movedTo(e.mergedInto, h.now))
+			h.set(p.passedOnTo(e.mergedInto, h.now))
 		case len(accounts) > 0:
 			p.Accounts, p.Moved = accounts, h.now
 			h.set(p)
@@ -137,7 +147,7 @@ func (h *handovers) giveBack(e *IdentityRecorded) {
 	for _, periods := range h.addresses.periods {
 		for _, p := range periods {
 			if isTheirs(p) {
-				h.set(p.movedTo(e.ID, h.now))
+				h.set(p.passedOnTo(e.ID, h.now))
 			}
 		}
 	}

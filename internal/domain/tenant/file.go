@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 )
 
 // File is a tenant's uploaded file, independent of any knowledge base. Their number is unbounded,
@@ -83,10 +85,25 @@ func (f File) Redacted() File {
 // Unexpired reports whether the file is unexpired.
 func (f File) Unexpired(now time.Time) bool { return f.ExpireAt.IsZero() || f.ExpireAt.After(now) }
 
-// Allows reports whether a caller may use the file. That requires being its uploader, or having
-// the role tenant-wide.
-func (f File) Allows(principal string, grants []Grant, need Role) bool {
-	return f.By == principal && principal != "" || AllowsTenant(grants, need)
+// IsPrivate reports whether a person has uploaded the file for a question of their own. These are the purposes that
+// OpenAI's API has for that. An API key serves many people, so its files are shared.
+func (f File) IsPrivate() bool {
+	isForQuestion := f.Purpose == "user_data" || f.Purpose == "vision"
+	return isForQuestion && f.By != "" && !strings.HasPrefix(f.By, kb.KeyPrefix)
+}
+
+// Allows reports whether a caller may use the file. That requires being its uploader, or for a shared file, having the
+// role tenant-wide.
+func (f File) Allows(subject string, grants []Grant, need Role) bool {
+	if f.IsPrivate() {
+		return principal.SameUser(f.By, subject)
+	}
+	return f.By == subject && subject != "" || AllowsTenant(grants, need)
+}
+
+// MayDelete reports whether a caller may delete the file. An admin may delete a private one without reading it.
+func (f File) MayDelete(subject string, grants []Grant) bool {
+	return f.Allows(subject, grants, RoleEditor) || AllowsTenant(grants, RoleAdmin)
 }
 
 // NoFile returns the error for a file that does not exist or that the caller may not see.

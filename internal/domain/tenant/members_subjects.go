@@ -54,36 +54,66 @@ func (ms *Members) AddressOf(subject string) string {
 // SubjectsOf returns the subjects under which the data of a user may be stored. New data goes under the first. The user
 // is named by an address, or by the subject of a token.
 func (ms *Members) SubjectsOf(user string) []string {
-	m, isMember := ms.Find(NormalizeEmail(user))
-	holder, isTaken := ms.Find(ms.index[subjectKey(user)])
+	address := NormalizeEmail(user)
+	m, isMember := ms.Find(address)
 	switch {
-	case !isMember && isTaken && principal.SameUser(holder.Subject(), user):
-		return []string{numberedSubject(user, 0)} // the member who had this address has taken its data along
 	case !isMember:
-		return []string{user}
+		return []string{ms.subjectOfOutsider(user)}
 	case m.Subject() == m.Email:
 		return append([]string{user}, m.TokenSubjects...) // earlier releases kept the letter case
 	}
 
 	subjects := append([]string{m.Subject()}, m.TokenSubjects...)
-	if !isTaken {
+	if !ms.hasSubject(user) && ms.owner.addresses.countHolders(address, m.ID) == 0 {
 		subjects = append(subjects, user)
 	}
 	return subjects
 }
 
-// newSubject returns the [Member.FixedSubject] of a new member.
-func (ms *Members) newSubject(email string) (subject string) {
-	for n := 2; ms.hasSubject(cmp.Or(subject, email)); n++ {
-		subject = numberedSubject(email, n)
+// subjectOfOutsider returns the subject of a user who is no member.
+func (ms *Members) subjectOfOutsider(user string) string {
+	holder, _ := ms.Find(ms.index[subjectKey(user)])
+	last := ms.owner.addresses.lastHeld(NormalizeEmail(user))
+
+	switch {
+	case len(last.Subjects) > 0 && !ms.hasSubject(last.Subjects[0]): // a removed member goes on in an application
+		if principal.SameUser(last.Subjects[0], user) {
+			return user
+		}
+		return last.Subjects[0]
+	case principal.SameUser(holder.Subject(), user), last.Holder != "" && !last.Released:
+		return vacantSubject(user) // the member who had this address has taken its data along
 	}
-	return subject
+	return user
+}
+
+// newSubject returns the [Member.FixedSubject] of a new member. No member has had it: each holder of an address takes a
+// higher number than there were holders before.
+func (ms *Members) newSubject(email string) string {
+	earlier := ms.owner.addresses.countHolders(email, "")
+	if earlier == 0 && !ms.hasSubject(email) {
+		return ""
+	}
+
+	wasUsed := func(subject string) bool {
+		return ms.hasSubject(subject) || slices.ContainsFunc(ms.owner.addresses.PeriodsOf(email), func(p Period) bool {
+			return slices.Contains(p.Subjects, subject)
+		})
+	}
+	n := max(2, earlier+1)
+	for wasUsed(numberedSubject(email, n)) {
+		n++
+	}
+	return numberedSubject(email, n)
 }
 
 func (ms *Members) hasSubject(subject string) bool { return ms.index[subjectKey(subject)] != "" }
 
 // numberedSubject tells the holders of one address apart, within the 256 bytes of a subject.
 func numberedSubject(email string, n int) string { return fmt.Sprintf("%.250s#%d", email, n) }
+
+// vacantSubject is for the users of an address that a member has left for another, until the next member gets it.
+func vacantSubject(address string) string { return numberedSubject(address, 0) }
 
 // addTokenSubject gives a member what was stored under the subject of their token, unless that is somebody else's.
 func (ms *Members) addTokenSubject(m *Member, subject string) {

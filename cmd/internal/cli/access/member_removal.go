@@ -17,7 +17,8 @@ func newMemberRemoveCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Remove a member with their sessions, roles and groups",
 		Long: `All nodes reject the member's sessions within a second. API keys that the member created stay valid
 unless you pass --revoke-keys. On a terminal, the command lists them and offers to revoke them.
-The member's feedback stays, unless you run "granary user erase" instead.`,
+The member's conversations and private files are erased. Their feedback stays, unless
+you run "granary user erase" instead.`,
 		Example: "  granary member remove ada@example.com --revoke-keys",
 		Args:    cmdutil.ExactArgs("ADDRESS"),
 	}

@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -37,7 +38,11 @@ It keeps what was created after its receipt. For revocations too, see "granary b
 		if err = cmp.Or(err, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, saved)); err != nil {
 			return &cmdutil.Failure{Message: "cannot read the receipts: " + err.Error(), Cause: err}
 		}
-		r := &replayer{Session: s, out: out, erase: *yes}
+
+		r := &replayer{Session: s, out: out, erase: *yes, targets: make(map[string]bool)}
+		for _, receipt := range saved.GetReceipts() {
+			r.targets[receipt.GetTarget()] = true
+		}
 		return r.replayAll(ctx, saved.GetReceipts())
 	})
 	return cmd
@@ -49,6 +54,8 @@ type replayer struct {
 	out   *output.Printer
 	erase bool
 	users map[string]string // ids of the users who gave feedback, keyed by receipt target
+
+	targets map[string]bool // of all receipts
 }
 
 func (r *replayer) replayAll(ctx context.Context, receipts []*granaryv1.ErasureReceipt) error {
@@ -126,7 +133,7 @@ func (r *replayer) find(
 			&granaryv1.DeleteKnowledgeBaseRequest{Name: name, RequestId: id},
 		), err
 	case strings.HasPrefix(name, "files/"):
-		res, err := cmdutil.Call(ctx, s, s.Files.GetFile, &granaryv1.GetFileRequest{Name: name})
+		res, err := cmdutil.Call(ctx, s, s.Files.GetFile, &granaryv1.GetFileRequest{Name: name, IncludePrivate: true})
 		return res.GetFile().GetCreateTime(), deferCall(
 			ctx,
 			s,
@@ -145,7 +152,30 @@ func (r *replayer) find(
 			output.OneLine(name))
 		return nil, nil, nil
 	}
-	return nil, deferCall(ctx, s, s.Erasure.EraseEndUser, &granaryv1.EraseEndUserRequest{User: user}), nil
+	return nil, func() error { return r.eraseUser(ctx, user) }, nil
+}
+
+// eraseUser erases a user. Of several holders of an address, it erases those who have a receipt under their own name.
+func (r *replayer) eraseUser(ctx context.Context, user string) error {
+	erase := func(user string) error {
+		_, err := cmdutil.Call(ctx, r.Session, r.Erasure.EraseEndUser, &granaryv1.EraseEndUserRequest{User: user})
+		return err
+	}
+
+	err := erase(user)
+	refusal, isRefusal := errors.AsType[*connect.Error](err)
+	if !isRefusal {
+		return err
+	}
+
+	for name := range strings.FieldsSeq(cmdutil.DetailsOf(refusal).Metadata["candidates"]) {
+		if r.targets[kb.UserTarget(name)] {
+			if err = erase(name); err != nil {
+				return err
+			}
+		}
+	}
+	return err
 }
 
 // loadUsers maps the hashed user ids in receipts back to real ids, by hashing the author of all feedback.

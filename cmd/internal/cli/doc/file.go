@@ -47,7 +47,7 @@ func newFileAddCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary file add terms.pdf prices.xlsx --purpose assistants\n  granary file add draft.md --ttl 7d",
 		Args:    cmdutil.MinArgs("PATH"),
 	}
-	purpose := cmd.Flags().String("purpose", "", "label to filter the files by")
+	purpose := cmd.Flags().String("purpose", "", "label to filter by; user_data makes a member's file private")
 	ttl := cmd.Flags().String("ttl", "", "delete the files and their documents after this duration, such as 30d or 12h")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		var age time.Duration

@@ -3,6 +3,11 @@
 //
 // A search only updates memory. Pending counts are merged into one stored value after a minute, so
 // a crash loses up to a minute. The value is bounded by [Days] and [MaxQuestions].
+//
+// Invariants:
+//   - Nothing names who asked. A question is dated only by its day.
+//   - A member's question is listed only if it got no answer, or once [MinAskers] members have asked it. Until then its
+//     text is not stored.
 package searchlog
 
 import (
@@ -22,7 +27,8 @@ const (
 	MaxQuestions  = 200
 	maxQueryBytes = 512
 	maxPartBytes  = 100
-	retention     = Days * 24 * time.Hour
+	day           = 24 * time.Hour
+	retention     = Days * day
 )
 
 // Count aggregates the searches of a period.
@@ -30,10 +36,18 @@ type Count struct {
 	Searches   int64         `json:"n"`
 	Unanswered int64         `json:"u,omitempty"`
 	Took       time.Duration `json:"t"` // total latency
+
+	// UnansweredThatDay counts the questions of members in the first hour of their day. Only the sums of days have them.
+	UnansweredThatDay int64 `json:"d,omitempty"`
 }
 
 func (c Count) plus(o Count) Count {
-	return Count{c.Searches + o.Searches, c.Unanswered + o.Unanswered, c.Took + o.Took}
+	return Count{
+		Searches:          c.Searches + o.Searches,
+		Unanswered:        c.Unanswered + o.Unanswered,
+		Took:              c.Took + o.Took,
+		UnansweredThatDay: c.UnansweredThatDay + o.UnansweredThatDay,
+	}
 }
 
 // Question is a query and its counts.
@@ -47,6 +61,8 @@ type Question struct {
 	// These need [kb.FeaturePartialAnswers].
 	Partial  int64  `json:"partial,omitempty"`   // answers that left a part open, which Searches does not count
 	OpenPart string `json:"open_part,omitempty"` // the latest such part that is known
+
+	ByMembers int64 `json:"by_members,omitempty"` // of the searches and partial answers in [Log.Shared]
 }
 
 func (q Question) frequency() int64 { return q.Searches + q.Reports + q.Partial }
@@ -59,6 +75,8 @@ type Log struct {
 	// Shared has the queries to several knowledge bases that none of them answered. They may concern any of those, so
 	// only an admin of the tenant reads them.
 	Shared tally `json:"shared,omitempty"`
+
+	Candidates candidates `json:"candidates,omitempty"`
 }
 
 func hourOf(t time.Time) int64 { return t.Unix() / 3600 }
@@ -68,6 +86,11 @@ func (l *Log) Sum(from time.Time, span time.Duration) (sum Count) {
 	for hour := hourOf(from); hour < hourOf(from.Add(span)); hour++ {
 		sum = sum.plus(l.Hours[hour])
 	}
+
+	if span >= day {
+		sum.Unanswered += sum.UnansweredThatDay
+	}
+	sum.UnansweredThatDay = 0
 	return sum
 }
 
@@ -80,10 +103,12 @@ func (l *Log) Unanswered() []Question {
 func (l *Log) IncludeShared() {
 	l.add(Log{Questions: l.Shared})
 
-	// The frequent queries count each use alike.
+	// The frequent queries count each use alike. Those of members are left to the unanswered questions.
 	for key, q := range l.Shared {
-		q.Searches, q.Partial = q.Searches+q.Partial, 0
-		l.Queries = l.Queries.with(key, q)
+		q.Searches, q.Partial = q.Searches+q.Partial-q.ByMembers, 0
+		if q.Searches > 0 {
+			l.Queries = l.Queries.with(key, q)
+		}
 	}
 	l.prune()
 }
@@ -104,7 +129,9 @@ func byRecency(a, b Question) int {
 	return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Query, b.Query))
 }
 
-func (l *Log) empty() bool { return len(l.Hours)+len(l.Questions)+len(l.Queries)+len(l.Shared) == 0 }
+func (l *Log) empty() bool {
+	return len(l.Hours)+len(l.Questions)+len(l.Queries)+len(l.Shared)+len(l.Candidates) == 0
+}
 
 func (l *Log) count(hour int64, c Count) {
 	if l.Hours == nil {
@@ -124,6 +151,7 @@ func (t tally) with(key string, q Question) tally {
 	if was, ok := t[key]; ok {
 		q.Query, q.Searches, q.Reports = was.Query, q.Searches+was.Searches, q.Reports+was.Reports
 		q.Partial, q.OpenPart = q.Partial+was.Partial, cmp.Or(q.OpenPart, was.OpenPart)
+		q.ByMembers += was.ByMembers
 		if was.Last.After(q.Last) {
 			q.Last = was.Last
 		}
@@ -170,20 +198,26 @@ func (l *Log) add(more Log) {
 	for key, q := range more.Shared {
 		l.Shared = l.Shared.with(key, q)
 	}
+	for hash, c := range more.Candidates {
+		l.Candidates = l.Candidates.with(hash, c)
+	}
+	l.promote()
 }
 
 func (l *Log) prune() {
 	l.Questions.prune()
 	l.Queries.prune()
 	l.Shared.prune()
+	l.Candidates.prune()
 }
 
 func (l *Log) expire(now time.Time) {
 	oldest := now.Add(-retention)
 	maps.DeleteFunc(l.Hours, func(hour int64, _ Count) bool { return hour < hourOf(oldest) })
-	for _, t := range []tally{l.Questions, l.Queries, l.Shared} {
+	for _, t := range l.tallies() {
 		maps.DeleteFunc(t, func(_ string, q Question) bool { return q.Last.Before(oldest) })
 	}
+	maps.DeleteFunc(l.Candidates, func(_ string, c candidate) bool { return c.Last.Before(oldest) })
 }
 
 // Key returns what the queries that count as one have in common.

@@ -44,32 +44,28 @@ func New(cfg Config) *Recorder { return &Recorder{cfg: cfg, storeSem: make(chan 
 
 func (r *Recorder) key() string { return "searches/" + r.cfg.Scope.UID }
 
-// Searched records a search.
-func (r *Recorder) Searched(query string, took time.Duration, answered bool) {
-	q, c := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}, Count{Searches: 1, Took: took}
-	key := kb.QuestionKey(q.Query)
+// Searched records a search. member is the subject of the member who made it, or "" for an application or a visitor.
+func (r *Recorder) Searched(member, query string, took time.Duration, answered bool) {
+	q := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}
+
 	r.update(func(l *Log) {
-		if l.Queries = l.Queries.with(key, q); !answered {
-			l.Questions, c.Unanswered = l.Questions.with(key, q), 1
+		l.count(hourOf(q.Last), Count{Searches: 1, Took: took})
+		l.countQuery(member, q)
+		if !answered {
+			l.Questions = l.Questions.with(kb.QuestionKey(q.Query), q)
+			l.countUnanswered(member, q.Last)
 		}
-		l.count(hourOf(q.Last), c)
 	})
 }
 
 // RecordShared records the query of a search in several knowledge bases, which [Recorder.Searched] has counted without
 // it. answered means that this knowledge base contributed. Otherwise none did.
-func (r *Recorder) RecordShared(query string, answered bool) {
-	q := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}
-	key := kb.QuestionKey(q.Query)
-
-	r.update(func(l *Log) {
-		if answered {
-			l.Queries = l.Queries.with(key, q)
-			return
-		}
-		l.Shared = l.Shared.with(key, q)
-		l.count(hourOf(q.Last), Count{Unanswered: 1})
-	})
+func (r *Recorder) RecordShared(member, query string, answered bool) {
+	if answered {
+		r.RecordAsked(Asked{Member: member, Question: query})
+	} else {
+		r.RecordAsked(Asked{Member: member, Unanswered: query, Shared: true})
+	}
 }
 
 // Asked is a question whose answer has ended. [Recorder.Searched] has counted its search without a query.
@@ -77,7 +73,7 @@ type Asked struct {
 	Question   string // as it was typed
 	Unanswered string // the standalone question, if it got no answer
 	Shared     bool   // see [Log.Shared]
-	Anonymous  bool   // with the audit log, its time of day would name the user
+	Member     string // see [Recorder.Searched]
 
 	PartlyAnswered string // the standalone question, if its answer left a part open
 	OpenPart       string // in words of that question
@@ -86,29 +82,25 @@ type Asked struct {
 // RecordAsked records a question by its outcome.
 func (r *Recorder) RecordAsked(a Asked) {
 	now := r.cfg.Now()
-	add := func(t tally, q Question) tally {
-		q.Query, q.Last = truncateQuery(q.Query), now
-		if a.Anonymous {
-			q.Last = now.Truncate(24 * time.Hour)
-		}
-		return t.with(kb.QuestionKey(q.Query), q)
-	}
 
-	gap := Question{Query: a.Unanswered, Searches: 1}
+	gap := Question{Query: truncateQuery(a.Unanswered), Searches: 1, Last: now}
 	if a.PartlyAnswered != "" {
 		part := strings.Clone(clip.Bytes(truncateQuery(a.OpenPart), maxPartBytes))
-		gap = Question{Query: a.PartlyAnswered, Partial: 1, OpenPart: part}
+		gap = Question{Query: truncateQuery(a.PartlyAnswered), Partial: 1, OpenPart: part, Last: now}
+	}
+	if a.Shared && a.Member != "" {
+		gap.ByMembers = 1
 	}
 
 	r.update(func(l *Log) {
 		if a.Shared {
-			l.Shared = add(l.Shared, gap)
+			l.Shared = l.Shared.with(kb.QuestionKey(gap.Query), gap)
 		} else {
-			l.Queries = add(l.Queries, Question{Query: a.Question, Searches: 1})
-			l.Questions = add(l.Questions, gap)
+			l.countQuery(a.Member, Question{Query: truncateQuery(a.Question), Searches: 1, Last: now})
+			l.Questions = l.Questions.with(kb.QuestionKey(gap.Query), gap)
 		}
 		if a.Unanswered != "" {
-			l.count(hourOf(now), Count{Unanswered: 1})
+			l.countUnanswered(a.Member, now)
 		}
 	})
 }
@@ -150,6 +142,7 @@ func (r *Recorder) Read(ctx context.Context) (l Log, err error) {
 		return nil
 	})
 	l.prune()
+	l.dateByDay()
 	return l, err
 }
 
@@ -165,6 +158,7 @@ func (r *Recorder) Save(ctx context.Context, forget ...string) error {
 			delete(l.Questions, key)
 			delete(l.Queries, key)
 			delete(l.Shared, key)
+			delete(l.Candidates, candidateKey(key))
 		}
 	})
 }
@@ -255,6 +249,7 @@ func (r *Recorder) store(ctx context.Context, more Log, edit func(*Log)) error {
 	if edit != nil {
 		edit(&l)
 	}
+	l.dateByRank()
 
 	var data bytes.Buffer
 	encoder := json.NewEncoder(&data)

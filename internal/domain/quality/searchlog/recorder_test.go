@@ -3,6 +3,7 @@ package searchlog_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -72,7 +73,7 @@ func TestSearchesAreOneWriteAlsoAfterAnOutage_C8(t *testing.T) {
 		r := recorder(t, s)
 		var users sync.WaitGroup
 		for i := range 100 {
-			users.Go(func() { r.Searched("lunch", time.Millisecond, i%4 > 0) })
+			users.Go(func() { r.Searched("", "lunch", time.Millisecond, i%4 > 0) })
 		}
 		users.Wait()
 		got := storedAfter(t, 10*time.Minute, s).Sum(start, time.Hour)
@@ -90,15 +91,16 @@ func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeTTLStore{}
 		r := recorder(t, s)
-		r.Searched("Lunch?", 0, false)
+		r.Searched("", "Lunch?", 0, false)
 		r.RecordNoResult(" lunch")
 		for i := range 1000 {
 			time.Sleep(time.Millisecond)
-			r.Searched(fmt.Sprint(i, strings.Repeat("<\x01", 4000)), 0, false)
+			r.Searched("", fmt.Sprint(i, strings.Repeat("<\x01", 4000)), 0, false)
 		}
 		got := storedAfter(t, time.Minute, s).Unanswered()
+		isNewest := func(q searchlog.Question) bool { return strings.HasPrefix(q.Query, "999<") }
 		if len(got) != searchlog.MaxQuestions || got[0].Query != "Lunch?" || got[0].Reports != 1 ||
-			!strings.HasPrefix(got[1].Query, "999<") ||
+			!slices.ContainsFunc(got, isNewest) ||
 			len(s.value) > 1<<19 {
 			t.Errorf("%d questions in %d bytes, first %+v", len(got), len(s.value), got[:2])
 		}
@@ -111,7 +113,7 @@ func TestALateSearchDoesNotBringAnErasedLogBack_C8(t *testing.T) {
 	r.RecordNoResult("lunch")
 	r.Save(t.Context())
 	r.Erase(t.Context())
-	r.Searched("late", 0, false)
+	r.Searched("", "late", 0, false)
 	r.Save(t.Context(), "lunch")
 	if s.value != nil || s.writes != 1 {
 		t.Errorf("%s after %d writes", s.value, s.writes)
@@ -123,8 +125,8 @@ func BenchmarkSearched(b *testing.B) {
 	r := recorder(b, &fakeTTLStore{})
 	for name, f := range map[string]func(){
 		"limit":      func() { _ = time.Now() },
-		"answered":   func() { r.Searched("When is the office open?", time.Millisecond, true) },
-		"unanswered": func() { r.Searched("When is the office open?", time.Millisecond, false) },
+		"answered":   func() { r.Searched("", "When is the office open?", time.Millisecond, true) },
+		"unanswered": func() { r.Searched("", "When is the office open?", time.Millisecond, false) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -596,7 +596,8 @@ func (x *GetReceiptKeyResponse) GetPublicKey() string {
 
 type ExportEndUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+	// The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+	// has or has had, or the name of an EndUserIdentity.
 	User          string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -757,6 +758,143 @@ func (x *StoredConversation) GetAttachments() []*Attachment {
 	return nil
 }
 
+// The person whom an export or an erasure has meant.
+type EndUserIdentity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Means only this person. For a present or former member, it has the format member:{id}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Says who that is, such as "the member kim@example.com".
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// The present or last address of a member.
+	Email string `protobuf:"bytes,3,opt,name=email,proto3" json:"email,omitempty"`
+	// Set if they were no longer a member when the call began.
+	RemoveTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=remove_time,json=removeTime,proto3" json:"remove_time,omitempty"`
+	// The subjects and addresses under which their data was looked up.
+	Ids           []string `protobuf:"bytes,5,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndUserIdentity) Reset() {
+	*x = EndUserIdentity{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndUserIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndUserIdentity) ProtoMessage() {}
+
+func (x *EndUserIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndUserIdentity.ProtoReflect.Descriptor instead.
+func (*EndUserIdentity) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *EndUserIdentity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *EndUserIdentity) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *EndUserIdentity) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *EndUserIdentity) GetRemoveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RemoveTime
+	}
+	return nil
+}
+
+func (x *EndUserIdentity) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// A private file that an end user has uploaded.
+type EndUserFile struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	File  *File                  `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	// Empty if it does not fit into the 2 MiB that an export has for all files. Then call DownloadFile
+	// with include_private.
+	Content       []byte `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndUserFile) Reset() {
+	*x = EndUserFile{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndUserFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndUserFile) ProtoMessage() {}
+
+func (x *EndUserFile) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndUserFile.ProtoReflect.Descriptor instead.
+func (*EndUserFile) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *EndUserFile) GetFile() *File {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *EndUserFile) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
 type ExportEndUserResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Feedback []*EndUserFeedback     `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
@@ -769,13 +907,18 @@ type ExportEndUserResponse struct {
 	Member *Member `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
 	// The user's questions in a named answer log, and those of the answers that they shared by token.
 	LoggedQuestions []string `protobuf:"bytes,4,rep,name=logged_questions,json=loggedQuestions,proto3" json:"logged_questions,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Unset if nothing was found.
+	Person *EndUserIdentity `protobuf:"bytes,5,opt,name=person,proto3" json:"person,omitempty"`
+	Files  []*EndUserFile   `protobuf:"bytes,6,rep,name=files,proto3" json:"files,omitempty"`
+	// Says what was left out, because it is another holder's of the same address.
+	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportEndUserResponse) Reset() {
 	*x = ExportEndUserResponse{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	mi := &file_granary_v1_erasure_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +930,7 @@ func (x *ExportEndUserResponse) String() string {
 func (*ExportEndUserResponse) ProtoMessage() {}
 
 func (x *ExportEndUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	mi := &file_granary_v1_erasure_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +943,7 @@ func (x *ExportEndUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEndUserResponse.ProtoReflect.Descriptor instead.
 func (*ExportEndUserResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExportEndUserResponse) GetFeedback() []*EndUserFeedback {
@@ -838,9 +981,31 @@ func (x *ExportEndUserResponse) GetLoggedQuestions() []string {
 	return nil
 }
 
+func (x *ExportEndUserResponse) GetPerson() *EndUserIdentity {
+	if x != nil {
+		return x.Person
+	}
+	return nil
+}
+
+func (x *ExportEndUserResponse) GetFiles() []*EndUserFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ExportEndUserResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type EraseEndUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+	// The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+	// has or has had, or the name of an EndUserIdentity.
 	User          string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -848,7 +1013,7 @@ type EraseEndUserRequest struct {
 
 func (x *EraseEndUserRequest) Reset() {
 	*x = EraseEndUserRequest{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	mi := &file_granary_v1_erasure_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +1025,7 @@ func (x *EraseEndUserRequest) String() string {
 func (*EraseEndUserRequest) ProtoMessage() {}
 
 func (x *EraseEndUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	mi := &file_granary_v1_erasure_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +1038,7 @@ func (x *EraseEndUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseEndUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseEndUserRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EraseEndUserRequest) GetUser() string {
@@ -886,15 +1051,18 @@ func (x *EraseEndUserRequest) GetUser() string {
 type EraseEndUserResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Receipt *ErasureReceipt        `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// Says so if nothing was stored about the user.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Says what was left alone, or that nothing was stored about the user.
+	Warnings []string         `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Person   *EndUserIdentity `protobuf:"bytes,3,opt,name=person,proto3" json:"person,omitempty"`
+	// The number of erased private files. Each has a receipt of its own.
+	ErasedFiles   int64 `protobuf:"varint,4,opt,name=erased_files,json=erasedFiles,proto3" json:"erased_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EraseEndUserResponse) Reset() {
 	*x = EraseEndUserResponse{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[13]
+	mi := &file_granary_v1_erasure_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +1074,7 @@ func (x *EraseEndUserResponse) String() string {
 func (*EraseEndUserResponse) ProtoMessage() {}
 
 func (x *EraseEndUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[13]
+	mi := &file_granary_v1_erasure_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1087,7 @@ func (x *EraseEndUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseEndUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseEndUserResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EraseEndUserResponse) GetReceipt() *ErasureReceipt {
@@ -936,6 +1104,20 @@ func (x *EraseEndUserResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *EraseEndUserResponse) GetPerson() *EndUserIdentity {
+	if x != nil {
+		return x.Person
+	}
+	return nil
+}
+
+func (x *EraseEndUserResponse) GetErasedFiles() int64 {
+	if x != nil {
+		return x.ErasedFiles
+	}
+	return 0
+}
+
 type ListTenantErasuresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Maximum number of results per page. Default: 50.
@@ -950,7 +1132,7 @@ type ListTenantErasuresRequest struct {
 
 func (x *ListTenantErasuresRequest) Reset() {
 	*x = ListTenantErasuresRequest{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[14]
+	mi := &file_granary_v1_erasure_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1144,7 @@ func (x *ListTenantErasuresRequest) String() string {
 func (*ListTenantErasuresRequest) ProtoMessage() {}
 
 func (x *ListTenantErasuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[14]
+	mi := &file_granary_v1_erasure_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1157,7 @@ func (x *ListTenantErasuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantErasuresRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantErasuresRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTenantErasuresRequest) GetPageSize() int32 {
@@ -1010,7 +1192,7 @@ type ListTenantErasuresResponse struct {
 
 func (x *ListTenantErasuresResponse) Reset() {
 	*x = ListTenantErasuresResponse{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[15]
+	mi := &file_granary_v1_erasure_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1204,7 @@ func (x *ListTenantErasuresResponse) String() string {
 func (*ListTenantErasuresResponse) ProtoMessage() {}
 
 func (x *ListTenantErasuresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[15]
+	mi := &file_granary_v1_erasure_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1217,7 @@ func (x *ListTenantErasuresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantErasuresResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantErasuresResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListTenantErasuresResponse) GetReceipts() []*ErasureReceipt {
@@ -1057,7 +1239,7 @@ var File_granary_v1_erasure_proto protoreflect.FileDescriptor
 const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/erasure.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x17granary/v1/member.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc4\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x15granary/v1/file.proto\x1a\x17granary/v1/member.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc4\x02\n" +
 	"\rErasureCounts\x12'\n" +
 	"\x0fknowledge_bases\x18\x01 \x01(\x03R\x0eknowledgeBases\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
@@ -1111,18 +1293,33 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x12StoredConversation\x12&\n" +
 	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x128\n" +
-	"\vattachments\x18\x03 \x03(\v2\x16.granary.v1.AttachmentR\vattachments\"\x85\x02\n" +
+	"\vattachments\x18\x03 \x03(\v2\x16.granary.v1.AttachmentR\vattachments\"\xac\x01\n" +
+	"\x0fEndUserIdentity\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x14\n" +
+	"\x05email\x18\x03 \x01(\tR\x05email\x12;\n" +
+	"\vremove_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"removeTime\x12\x10\n" +
+	"\x03ids\x18\x05 \x03(\tR\x03ids\"M\n" +
+	"\vEndUserFile\x12$\n" +
+	"\x04file\x18\x01 \x01(\v2\x10.granary.v1.FileR\x04file\x12\x18\n" +
+	"\acontent\x18\x02 \x01(\fR\acontent\"\x85\x03\n" +
 	"\x15ExportEndUserResponse\x127\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x1b.granary.v1.EndUserFeedbackR\bfeedback\x12D\n" +
 	"\rconversations\x18\x02 \x03(\v2\x1e.granary.v1.StoredConversationR\rconversations\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\tR\x06groups\x12*\n" +
 	"\x06member\x18Z \x01(\v2\x12.granary.v1.MemberR\x06member\x12)\n" +
-	"\x10logged_questions\x18\x04 \x03(\tR\x0floggedQuestions\"@\n" +
+	"\x10logged_questions\x18\x04 \x03(\tR\x0floggedQuestions\x123\n" +
+	"\x06person\x18\x05 \x01(\v2\x1b.granary.v1.EndUserIdentityR\x06person\x12-\n" +
+	"\x05files\x18\x06 \x03(\v2\x17.granary.v1.EndUserFileR\x05files\x12\x1a\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\"@\n" +
 	"\x13EraseEndUserRequest\x12)\n" +
-	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"h\n" +
+	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"\xc0\x01\n" +
 	"\x14EraseEndUserResponse\x124\n" +
 	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x8e\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x123\n" +
+	"\x06person\x18\x03 \x01(\v2\x1b.granary.v1.EndUserIdentityR\x06person\x12!\n" +
+	"\ferased_files\x18\x04 \x01(\x03R\verasedFiles\"\x8e\x01\n" +
 	"\x19ListTenantErasuresRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
@@ -1153,7 +1350,7 @@ func file_granary_v1_erasure_proto_rawDescGZIP() []byte {
 	return file_granary_v1_erasure_proto_rawDescData
 }
 
-var file_granary_v1_erasure_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_granary_v1_erasure_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_granary_v1_erasure_proto_goTypes = []any{
 	(*ErasureCounts)(nil),               // 0: granary.v1.ErasureCounts
 	(*ErasureReceipt)(nil),              // 1: granary.v1.ErasureReceipt
@@ -1166,48 +1363,56 @@ var file_granary_v1_erasure_proto_goTypes = []any{
 	(*ExportEndUserRequest)(nil),        // 8: granary.v1.ExportEndUserRequest
 	(*EndUserFeedback)(nil),             // 9: granary.v1.EndUserFeedback
 	(*StoredConversation)(nil),          // 10: granary.v1.StoredConversation
-	(*ExportEndUserResponse)(nil),       // 11: granary.v1.ExportEndUserResponse
-	(*EraseEndUserRequest)(nil),         // 12: granary.v1.EraseEndUserRequest
-	(*EraseEndUserResponse)(nil),        // 13: granary.v1.EraseEndUserResponse
-	(*ListTenantErasuresRequest)(nil),   // 14: granary.v1.ListTenantErasuresRequest
-	(*ListTenantErasuresResponse)(nil),  // 15: granary.v1.ListTenantErasuresResponse
-	(*timestamppb.Timestamp)(nil),       // 16: google.protobuf.Timestamp
-	(*Feedback)(nil),                    // 17: granary.v1.Feedback
-	(*Turn)(nil),                        // 18: granary.v1.Turn
-	(*Attachment)(nil),                  // 19: granary.v1.Attachment
-	(*Member)(nil),                      // 20: granary.v1.Member
+	(*EndUserIdentity)(nil),             // 11: granary.v1.EndUserIdentity
+	(*EndUserFile)(nil),                 // 12: granary.v1.EndUserFile
+	(*ExportEndUserResponse)(nil),       // 13: granary.v1.ExportEndUserResponse
+	(*EraseEndUserRequest)(nil),         // 14: granary.v1.EraseEndUserRequest
+	(*EraseEndUserResponse)(nil),        // 15: granary.v1.EraseEndUserResponse
+	(*ListTenantErasuresRequest)(nil),   // 16: granary.v1.ListTenantErasuresRequest
+	(*ListTenantErasuresResponse)(nil),  // 17: granary.v1.ListTenantErasuresResponse
+	(*timestamppb.Timestamp)(nil),       // 18: google.protobuf.Timestamp
+	(*Feedback)(nil),                    // 19: granary.v1.Feedback
+	(*Turn)(nil),                        // 20: granary.v1.Turn
+	(*Attachment)(nil),                  // 21: granary.v1.Attachment
+	(*File)(nil),                        // 22: granary.v1.File
+	(*Member)(nil),                      // 23: granary.v1.Member
 }
 var file_granary_v1_erasure_proto_depIdxs = []int32{
-	16, // 0: granary.v1.ErasureReceipt.request_time:type_name -> google.protobuf.Timestamp
-	16, // 1: granary.v1.ErasureReceipt.complete_time:type_name -> google.protobuf.Timestamp
+	18, // 0: granary.v1.ErasureReceipt.request_time:type_name -> google.protobuf.Timestamp
+	18, // 1: granary.v1.ErasureReceipt.complete_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: granary.v1.ErasureReceipt.counts:type_name -> granary.v1.ErasureCounts
 	1,  // 3: granary.v1.GetErasureReceiptResponse.receipt:type_name -> granary.v1.ErasureReceipt
 	1,  // 4: granary.v1.ListErasureReceiptsResponse.receipts:type_name -> granary.v1.ErasureReceipt
-	17, // 5: granary.v1.EndUserFeedback.feedback:type_name -> granary.v1.Feedback
-	18, // 6: granary.v1.StoredConversation.turns:type_name -> granary.v1.Turn
-	19, // 7: granary.v1.StoredConversation.attachments:type_name -> granary.v1.Attachment
-	9,  // 8: granary.v1.ExportEndUserResponse.feedback:type_name -> granary.v1.EndUserFeedback
-	10, // 9: granary.v1.ExportEndUserResponse.conversations:type_name -> granary.v1.StoredConversation
-	20, // 10: granary.v1.ExportEndUserResponse.member:type_name -> granary.v1.Member
-	1,  // 11: granary.v1.EraseEndUserResponse.receipt:type_name -> granary.v1.ErasureReceipt
-	1,  // 12: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
-	2,  // 13: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
-	4,  // 14: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
-	6,  // 15: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
-	8,  // 16: granary.v1.ErasureService.ExportEndUser:input_type -> granary.v1.ExportEndUserRequest
-	12, // 17: granary.v1.ErasureService.EraseEndUser:input_type -> granary.v1.EraseEndUserRequest
-	14, // 18: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
-	3,  // 19: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
-	5,  // 20: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
-	7,  // 21: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
-	11, // 22: granary.v1.ErasureService.ExportEndUser:output_type -> granary.v1.ExportEndUserResponse
-	13, // 23: granary.v1.ErasureService.EraseEndUser:output_type -> granary.v1.EraseEndUserResponse
-	15, // 24: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
-	19, // [19:25] is the sub-list for method output_type
-	13, // [13:19] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	19, // 5: granary.v1.EndUserFeedback.feedback:type_name -> granary.v1.Feedback
+	20, // 6: granary.v1.StoredConversation.turns:type_name -> granary.v1.Turn
+	21, // 7: granary.v1.StoredConversation.attachments:type_name -> granary.v1.Attachment
+	18, // 8: granary.v1.EndUserIdentity.remove_time:type_name -> google.protobuf.Timestamp
+	22, // 9: granary.v1.EndUserFile.file:type_name -> granary.v1.File
+	9,  // 10: granary.v1.ExportEndUserResponse.feedback:type_name -> granary.v1.EndUserFeedback
+	10, // 11: granary.v1.ExportEndUserResponse.conversations:type_name -> granary.v1.StoredConversation
+	23, // 12: granary.v1.ExportEndUserResponse.member:type_name -> granary.v1.Member
+	11, // 13: granary.v1.ExportEndUserResponse.person:type_name -> granary.v1.EndUserIdentity
+	12, // 14: granary.v1.ExportEndUserResponse.files:type_name -> granary.v1.EndUserFile
+	1,  // 15: granary.v1.EraseEndUserResponse.receipt:type_name -> granary.v1.ErasureReceipt
+	11, // 16: granary.v1.EraseEndUserResponse.person:type_name -> granary.v1.EndUserIdentity
+	1,  // 17: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
+	2,  // 18: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
+	4,  // 19: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
+	6,  // 20: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
+	8,  // 21: granary.v1.ErasureService.ExportEndUser:input_type -> granary.v1.ExportEndUserRequest
+	14, // 22: granary.v1.ErasureService.EraseEndUser:input_type -> granary.v1.EraseEndUserRequest
+	16, // 23: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
+	3,  // 24: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
+	5,  // 25: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
+	7,  // 26: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
+	13, // 27: granary.v1.ErasureService.ExportEndUser:output_type -> granary.v1.ExportEndUserResponse
+	15, // 28: granary.v1.ErasureService.EraseEndUser:output_type -> granary.v1.EraseEndUserResponse
+	17, // 29: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_erasure_proto_init() }
@@ -1216,6 +1421,7 @@ func file_granary_v1_erasure_proto_init() {
 		return
 	}
 	file_granary_v1_ask_proto_init()
+	file_granary_v1_file_proto_init()
 	file_granary_v1_member_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_init()
@@ -1225,7 +1431,7 @@ func file_granary_v1_erasure_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_erasure_proto_rawDesc), len(file_granary_v1_erasure_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -146,7 +146,8 @@ func (x *File) GetCreator() string {
 type FileSpec struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	DisplayName string                 `protobuf:"bytes,1,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// A label of your choice, for filtering ListFiles.
+	// A label of your choice, for filtering ListFiles. With user_data or vision, the file is private to
+	// its uploader, unless that is an API key.
 	Purpose string `protobuf:"bytes,2,opt,name=purpose,proto3" json:"purpose,omitempty"`
 	// IANA media type. Detected from the name and content if empty.
 	MediaType string `protobuf:"bytes,3,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
@@ -598,9 +599,11 @@ func (x *UploadPartResponse) GetSizeBytes() int64 {
 type GetFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: files/{id} or {id}.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Lets an admin of the whole tenant get another person's private file, as for their export.
+	IncludePrivate bool `protobuf:"varint,2,opt,name=include_private,json=includePrivate,proto3" json:"include_private,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetFileRequest) Reset() {
@@ -638,6 +641,13 @@ func (x *GetFileRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *GetFileRequest) GetIncludePrivate() bool {
+	if x != nil {
+		return x.IncludePrivate
+	}
+	return false
 }
 
 type GetFileResponse struct {
@@ -822,9 +832,11 @@ func (x *ListFilesResponse) GetNextPageToken() string {
 type DownloadFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: files/{id} or {id}.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Lets an admin of the whole tenant get another person's private file, as for their export.
+	IncludePrivate bool `protobuf:"varint,2,opt,name=include_private,json=includePrivate,proto3" json:"include_private,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DownloadFileRequest) Reset() {
@@ -862,6 +874,13 @@ func (x *DownloadFileRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *DownloadFileRequest) GetIncludePrivate() bool {
+	if x != nil {
+		return x.IncludePrivate
+	}
+	return false
 }
 
 type DownloadFileResponse struct {
@@ -1022,9 +1041,10 @@ const file_granary_v1_file_proto_rawDesc = "" +
 	"\x12UploadPartResponse\x12!\n" +
 	"\fupload_token\x18\x01 \x01(\tR\vuploadToken\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\"e\n" +
+	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\"\x8e\x01\n" +
 	"\x0eGetFileRequest\x12S\n" +
-	"\x04name\x18\x01 \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"7\n" +
+	"\x04name\x18\x01 \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
+	"\x0finclude_private\x18\x02 \x01(\bR\x0eincludePrivate\"7\n" +
 	"\x0fGetFileResponse\x12$\n" +
 	"\x04file\x18\x01 \x01(\v2\x10.granary.v1.FileR\x04file\"\x96\x02\n" +
 	"\x10ListFilesRequest\x12'\n" +
@@ -1037,9 +1057,10 @@ const file_granary_v1_file_proto_rawDesc = "" +
 	"\x05after\x18\x05 \x01(\tB@\xbaH=r;\x18\x86\x0126^((files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05after\"c\n" +
 	"\x11ListFilesResponse\x12&\n" +
 	"\x05files\x18\x01 \x03(\v2\x10.granary.v1.FileR\x05files\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"j\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x93\x01\n" +
 	"\x13DownloadFileRequest\x12S\n" +
-	"\x04name\x18\x01 \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"P\n" +
+	"\x04name\x18\x01 \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
+	"\x0finclude_private\x18\x02 \x01(\bR\x0eincludePrivate\"P\n" +
 	"\x14DownloadFileResponse\x12$\n" +
 	"\x04file\x18\x01 \x01(\v2\x10.granary.v1.FileR\x04file\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\x91\x01\n" +

@@ -416,6 +416,7 @@ type SearchCount struct {
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Searches  int64                  `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
 	// Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
+	// Those of members count only by the day.
 	Unanswered int64 `protobuf:"varint,3,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	// Mean latency, measured on the node that owns the knowledge base.
 	MeanLatency   *durationpb.Duration `protobuf:"bytes,4,opt,name=mean_latency,json=meanLatency,proto3" json:"mean_latency,omitempty"`
@@ -491,7 +492,8 @@ type UnansweredQuestion struct {
 	// let the LLM answer.
 	Searches int64 `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
 	// Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
-	Reports  int64                  `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
+	Reports int64 `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
+	// The start of the day (UTC) of its last use.
 	LastTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	// Number of answers that left a part of this question open. `searches` does not count them.
 	PartialAnswers int64 `protobuf:"varint,5,opt,name=partial_answers,json=partialAnswers,proto3" json:"partial_answers,omitempty"`
@@ -668,7 +670,8 @@ type FrequentQuery struct {
 	// The query, truncated to 512 bytes.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	// Number of searches since the query entered the list.
-	Searches      int64                  `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
+	Searches int64 `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
+	// The start of the day (UTC) of its last use.
 	LastTime      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2386,7 +2389,7 @@ type ReviewItem struct {
 	FeedbackCount int32       `protobuf:"varint,5,opt,name=feedback_count,json=feedbackCount,proto3" json:"feedback_count,omitempty"`
 	// Number of searches and questions that found no answer.
 	UnansweredCount int64 `protobuf:"varint,6,opt,name=unanswered_count,json=unansweredCount,proto3" json:"unanswered_count,omitempty"`
-	// When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+	// When it last happened. A question without an author has only its day (UTC).
 	LastTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	// In a named answer log: who asked.
 	User string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`

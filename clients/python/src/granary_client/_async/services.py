@@ -550,7 +550,9 @@ class QualityService:
         return await self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
 
     async def list_frequent_queries(self, request: v1.ListFrequentQueriesRequest, *, timeout: float | None = None) -> v1.ListFrequentQueriesResponse:
-        """Lists up to 100 queries that were searched for in the last 30 days, most frequent first."""
+        """Lists up to 100 queries that were searched for in the last 30 days, most frequent first. A
+        member's query is listed once three members have made it.
+        """
         return await self._connection.call("granary.v1.QualityService/ListFrequentQueries", request, v1.ListFrequentQueriesResponse, timeout)
 
     async def delete_unanswered_questions(self, request: v1.DeleteUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteUnansweredQuestionsResponse:
@@ -866,7 +868,7 @@ class FileService:
     one file to any number of knowledge bases; its content is stored and counted once.
 
     A caller with a tenant-wide role can use all files of the tenant. Other callers can use only the
-    files that they uploaded.
+    files that they uploaded. A private file, see FileSpec.purpose, is only for its uploader.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -1110,7 +1112,8 @@ class MemberService:
         return await self._connection.call("granary.v1.MemberService/ResetMemberSecondFactor", request, v1.ResetMemberSecondFactorResponse, timeout)
 
     async def delete_member(self, request: v1.DeleteMemberRequest, *, timeout: float | None = None) -> None:
-        """Removes a member with their sessions, roles and groups. API keys that they created stay valid
+        """Removes a member with their sessions, roles and groups, and erases their conversations, stored
+        answers and private files. API keys that they created stay valid
         unless revoke_api_keys is set, and the header Granary-Warning lists them.
         Errors: NOT_FOUND (MEMBER_NOT_FOUND).
         """
@@ -1825,14 +1828,16 @@ class ErasureService:
         return await self._connection.call("granary.v1.ErasureService/GetReceiptKey", request or v1.GetReceiptKeyRequest(), v1.GetReceiptKeyResponse, timeout)
 
     async def export_end_user(self, request: v1.ExportEndUserRequest, *, timeout: float | None = None) -> v1.ExportEndUserResponse:
-        """Returns the data that the tenant holds about one end user, for a subject access request."""
+        """Returns the data that the tenant holds about one end user, for a subject access request.
+        Errors: FAILED_PRECONDITION (USER_AMBIGUOUS).
+        """
         return await self._connection.call("granary.v1.ErasureService/ExportEndUser", request, v1.ExportEndUserResponse, timeout)
 
     async def erase_end_user(self, request: v1.EraseEndUserRequest, *, timeout: float | None = None) -> v1.EraseEndUserResponse:
-        """Permanently deletes one end user's feedback in all knowledge bases, and their stored
-        conversations. A member is removed first, as by DeleteMember. Apart from that, groups, roles,
-        access rules and the audit log are not changed. If the call fails, repeat it: the receipt counts
-        what that call erased. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """Permanently deletes one end user's feedback in all knowledge bases, their stored conversations
+        and their private files. A member is removed first, as by DeleteMember. Apart from that, groups,
+        roles, access rules and the audit log are not changed. If the call fails, repeat it: the receipt
+        counts what that call erased. Errors: FAILED_PRECONDITION (USER_AMBIGUOUS, UPGRADE_UNFINISHED).
         """
         return await self._connection.call("granary.v1.ErasureService/EraseEndUser", request, v1.EraseEndUserResponse, timeout)
 

@@ -43,7 +43,7 @@ from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBas
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
-from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
+from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, EndUserIdentity, EndUserFile, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
 from .usage import GetDailyUsageRequest, GetDailyUsageResponse
 
 __all__ = [
@@ -760,6 +760,8 @@ __all__ = [
     "ExportEndUserRequest",
     "EndUserFeedback",
     "StoredConversation",
+    "EndUserIdentity",
+    "EndUserFile",
     "ExportEndUserResponse",
     "EraseEndUserRequest",
     "EraseEndUserResponse",

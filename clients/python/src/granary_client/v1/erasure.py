@@ -6,6 +6,7 @@ import datetime
 
 from .._message import Message
 from .ask import Attachment, Turn
+from .file import File
 from .member import Member
 from .search import Feedback
 
@@ -109,7 +110,8 @@ class GetReceiptKeyResponse(Message):
 class ExportEndUserRequest(Message):
     """The request of the method with this name."""
 
-    # The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+    # The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+    # has or has had, or the name of an EndUserIdentity.
     user: str = ""
 
 
@@ -132,6 +134,30 @@ class StoredConversation(Message):
     attachments: list[Attachment] = []
 
 
+class EndUserIdentity(Message):
+    """The person whom an export or an erasure has meant."""
+
+    # Means only this person. For a present or former member, it has the format member:{id}.
+    name: str = ""
+    # Says who that is, such as "the member kim@example.com".
+    description: str = ""
+    # The present or last address of a member.
+    email: str = ""
+    # Set if they were no longer a member when the call began.
+    remove_time: datetime.datetime | None = None
+    # The subjects and addresses under which their data was looked up.
+    ids: list[str] = []
+
+
+class EndUserFile(Message):
+    """A private file that an end user has uploaded."""
+
+    file: File | None = None
+    # Empty if it does not fit into the 2 MiB that an export has for all files. Then call DownloadFile
+    # with include_private.
+    content: bytes = b""
+
+
 class ExportEndUserResponse(Message):
     """The response of the method with this name."""
 
@@ -145,12 +171,18 @@ class ExportEndUserResponse(Message):
     member: Member | None = None
     # The user's questions in a named answer log, and those of the answers that they shared by token.
     logged_questions: list[str] = []
+    # Unset if nothing was found.
+    person: EndUserIdentity | None = None
+    files: list[EndUserFile] = []
+    # Says what was left out, because it is another holder's of the same address.
+    warnings: list[str] = []
 
 
 class EraseEndUserRequest(Message):
     """The request of the method with this name."""
 
-    # The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+    # The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+    # has or has had, or the name of an EndUserIdentity.
     user: str = ""
 
 
@@ -158,8 +190,11 @@ class EraseEndUserResponse(Message):
     """The response of the method with this name."""
 
     receipt: ErasureReceipt | None = None
-    # Says so if nothing was stored about the user.
+    # Says what was left alone, or that nothing was stored about the user.
     warnings: list[str] = []
+    person: EndUserIdentity | None = None
+    # The number of erased private files. Each has a receipt of its own.
+    erased_files: int = 0
 
 
 class ListTenantErasuresRequest(Message):

@@ -34,7 +34,8 @@ class FileSpec(Message):
     """The properties of a file to create, apart from its content."""
 
     display_name: str = ""
-    # A label of your choice, for filtering ListFiles.
+    # A label of your choice, for filtering ListFiles. With user_data or vision, the file is private to
+    # its uploader, unless that is an API key.
     purpose: str = ""
     # IANA media type. Detected from the name and content if empty.
     media_type: str = ""
@@ -96,6 +97,8 @@ class GetFileRequest(Message):
 
     # Format: files/{id} or {id}.
     name: str = ""
+    # Lets an admin of the whole tenant get another person's private file, as for their export.
+    include_private: bool = False
 
 
 class GetFileResponse(Message):
@@ -133,6 +136,8 @@ class DownloadFileRequest(Message):
 
     # Format: files/{id} or {id}.
     name: str = ""
+    # Lets an admin of the whole tenant get another person's private file, as for their export.
+    include_private: bool = False
 
 
 class DownloadFileResponse(Message):

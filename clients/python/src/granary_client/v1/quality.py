@@ -90,6 +90,7 @@ class SearchCount(Message):
     start_time: datetime.datetime | None = None
     searches: int = 0
     # Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
+    # Those of members count only by the day.
     unanswered: int = 0
     # Mean latency, measured on the node that owns the knowledge base.
     mean_latency: datetime.timedelta | None = None
@@ -107,6 +108,7 @@ class UnansweredQuestion(Message):
     searches: int = 0
     # Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
     reports: int = 0
+    # The start of the day (UTC) of its last use.
     last_time: datetime.datetime | None = None
     # Number of answers that left a part of this question open. `searches` does not count them.
     partial_answers: int = 0
@@ -134,6 +136,7 @@ class FrequentQuery(Message):
     query: str = ""
     # Number of searches since the query entered the list.
     searches: int = 0
+    # The start of the day (UTC) of its last use.
     last_time: datetime.datetime | None = None
 
 
@@ -415,7 +418,7 @@ class ReviewItem(Message):
     feedback_count: int = 0
     # Number of searches and questions that found no answer.
     unanswered_count: int = 0
-    # When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+    # When it last happened. A question without an author has only its day (UTC).
     last_time: datetime.datetime | None = None
     # In a named answer log: who asked.
     user: str = ""

@@ -656,8 +656,10 @@ type PersonAccess struct {
 	AwaitRecheck bool `protobuf:"varint,12,opt,name=await_recheck,json=awaitRecheck,proto3" json:"await_recheck,omitempty"`
 	// The token is not accepted, because the tenant requires SCIM and the person is no member.
 	NotProvisioned bool `protobuf:"varint,13,opt,name=not_provisioned,json=notProvisioned,proto3" json:"not_provisioned,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With GetAccess.all_subjects: the present and former members whom the subject may mean.
+	Candidates    []*Person `protobuf:"bytes,14,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PersonAccess) Reset() {
@@ -781,6 +783,151 @@ func (x *PersonAccess) GetNotProvisioned() bool {
 	return false
 }
 
+func (x *PersonAccess) GetCandidates() []*Person {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
+}
+
+// See tenant.Person.
+type Person struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	RemoveTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=remove_time,json=removeTime,proto3" json:"remove_time,omitempty"`
+	Claims        []*Claim               `protobuf:"bytes,4,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Person) Reset() {
+	*x = Person{}
+	mi := &file_granary_node_v1_identities_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Person) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Person) ProtoMessage() {}
+
+func (x *Person) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_identities_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Person.ProtoReflect.Descriptor instead.
+func (*Person) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Person) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Person) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Person) GetRemoveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RemoveTime
+	}
+	return nil
+}
+
+func (x *Person) GetClaims() []*Claim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+// See tenant.Claim.
+type Claim struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	ViaApplication bool                   `protobuf:"varint,2,opt,name=via_application,json=viaApplication,proto3" json:"via_application,omitempty"`
+	Since          *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	Until          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Claim) Reset() {
+	*x = Claim{}
+	mi := &file_granary_node_v1_identities_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Claim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Claim) ProtoMessage() {}
+
+func (x *Claim) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_identities_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Claim.ProtoReflect.Descriptor instead.
+func (*Claim) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_identities_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Claim) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Claim) GetViaApplication() bool {
+	if x != nil {
+		return x.ViaApplication
+	}
+	return false
+}
+
+func (x *Claim) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Claim) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
 var File_granary_node_v1_identities_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_identities_proto_rawDesc = "" +
@@ -833,7 +980,7 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\x12A\n" +
 	"\fconfirmation\x18\x03 \x01(\v2\x1d.granary.node.v1.ConfirmationR\fconfirmation\x12\x1a\n" +
 	"\brejected\x18\x04 \x01(\bR\brejected\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xb6\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xef\x03\n" +
 	"\fPersonAccess\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12 \n" +
@@ -848,7 +995,21 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	" \x01(\bR\vunconfirmed\x12\x18\n" +
 	"\arecheck\x18\v \x01(\tR\arecheck\x12#\n" +
 	"\rawait_recheck\x18\f \x01(\bR\fawaitRecheck\x12'\n" +
-	"\x0fnot_provisioned\x18\r \x01(\bR\x0enotProvisionedB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
+	"\x0fnot_provisioned\x18\r \x01(\bR\x0enotProvisioned\x127\n" +
+	"\n" +
+	"candidates\x18\x0e \x03(\v2\x17.granary.node.v1.PersonR\n" +
+	"candidates\"\xa3\x01\n" +
+	"\x06Person\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12;\n" +
+	"\vremove_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"removeTime\x12.\n" +
+	"\x06claims\x18\x04 \x03(\v2\x16.granary.node.v1.ClaimR\x06claims\"\xa4\x01\n" +
+	"\x05Claim\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
+	"\x0fvia_application\x18\x02 \x01(\bR\x0eviaApplication\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05untilB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
 
 var (
 	file_granary_node_v1_identities_proto_rawDescOnce sync.Once
@@ -862,7 +1023,7 @@ func file_granary_node_v1_identities_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_identities_proto_rawDescData
 }
 
-var file_granary_node_v1_identities_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_granary_node_v1_identities_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_granary_node_v1_identities_proto_goTypes = []any{
 	(*Identity)(nil),              // 0: granary.node.v1.Identity
 	(*Confirmation)(nil),          // 1: granary.node.v1.Confirmation
@@ -873,26 +1034,33 @@ var file_granary_node_v1_identities_proto_goTypes = []any{
 	(*RecheckTurn)(nil),           // 6: granary.node.v1.RecheckTurn
 	(*FinishRecheck)(nil),         // 7: granary.node.v1.FinishRecheck
 	(*PersonAccess)(nil),          // 8: granary.node.v1.PersonAccess
-	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 10: google.protobuf.Duration
-	(*v1.IdentityProvider)(nil),   // 11: granary.v1.IdentityProvider
+	(*Person)(nil),                // 9: granary.node.v1.Person
+	(*Claim)(nil),                 // 10: granary.node.v1.Claim
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
+	(*v1.IdentityProvider)(nil),   // 13: granary.v1.IdentityProvider
 }
 var file_granary_node_v1_identities_proto_depIdxs = []int32{
-	9,  // 0: granary.node.v1.Identity.issue_time:type_name -> google.protobuf.Timestamp
+	11, // 0: granary.node.v1.Identity.issue_time:type_name -> google.protobuf.Timestamp
 	0,  // 1: granary.node.v1.Confirmation.identity:type_name -> granary.node.v1.Identity
-	10, // 2: granary.node.v1.Confirmation.lifetime:type_name -> google.protobuf.Duration
+	12, // 2: granary.node.v1.Confirmation.lifetime:type_name -> google.protobuf.Duration
 	2,  // 3: granary.node.v1.Confirmation.userinfo:type_name -> granary.node.v1.Userinfo
 	1,  // 4: granary.node.v1.StartSsoSession.confirmation:type_name -> granary.node.v1.Confirmation
-	9,  // 5: granary.node.v1.StartSsoSession.expire_time:type_name -> google.protobuf.Timestamp
-	10, // 6: granary.node.v1.StartSsoSession.idle_timeout:type_name -> google.protobuf.Duration
+	11, // 5: granary.node.v1.StartSsoSession.expire_time:type_name -> google.protobuf.Timestamp
+	12, // 6: granary.node.v1.StartSsoSession.idle_timeout:type_name -> google.protobuf.Duration
 	0,  // 7: granary.node.v1.PreviewSignIn.identity:type_name -> granary.node.v1.Identity
-	11, // 8: granary.node.v1.RecheckTurn.provider:type_name -> granary.v1.IdentityProvider
+	13, // 8: granary.node.v1.RecheckTurn.provider:type_name -> granary.v1.IdentityProvider
 	1,  // 9: granary.node.v1.FinishRecheck.confirmation:type_name -> granary.node.v1.Confirmation
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // 10: granary.node.v1.PersonAccess.candidates:type_name -> granary.node.v1.Person
+	11, // 11: granary.node.v1.Person.remove_time:type_name -> google.protobuf.Timestamp
+	10, // 12: granary.node.v1.Person.claims:type_name -> granary.node.v1.Claim
+	11, // 13: granary.node.v1.Claim.since:type_name -> google.protobuf.Timestamp
+	11, // 14: granary.node.v1.Claim.until:type_name -> google.protobuf.Timestamp
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_identities_proto_init() }
@@ -906,7 +1074,7 @@ func file_granary_node_v1_identities_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_identities_proto_rawDesc), len(file_granary_node_v1_identities_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

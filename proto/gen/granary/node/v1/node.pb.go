@@ -119,6 +119,8 @@ type Header struct {
 	RefuseWidening bool `protobuf:"varint,13,opt,name=refuse_widening,json=refuseWidening,proto3" json:"refuse_widening,omitempty"`
 	// A search is counted without its query, because RecordQuestion follows.
 	ForAnswer bool `protobuf:"varint,1710,opt,name=for_answer,json=forAnswer,proto3" json:"for_answer,omitempty"`
+	// The principal is a colleague, whose searches the analytics list only once several people have made them.
+	ByMember bool `protobuf:"varint,14,opt,name=by_member,json=byMember,proto3" json:"by_member,omitempty"`
 	// Set if the credential is a scoped token. Sent only once format 3 is in force, because
 	// earlier releases would ignore it.
 	ScopedCaller *ScopedCaller `protobuf:"bytes,40,opt,name=scoped_caller,json=scopedCaller,proto3" json:"scoped_caller,omitempty"`
@@ -255,6 +257,13 @@ func (x *Header) GetRefuseWidening() bool {
 func (x *Header) GetForAnswer() bool {
 	if x != nil {
 		return x.ForAnswer
+	}
+	return false
+}
+
+func (x *Header) GetByMember() bool {
+	if x != nil {
+		return x.ByMember
 	}
 	return false
 }
@@ -14434,7 +14443,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x1dgranary/node/v1/replica.proto\x1a\x1cgranary/node/v1/review.proto\x1a\x17granary/v1/access.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x82\x05\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a granary/node/v1/identities.proto\x1a\x1dgranary/node/v1/replica.proto\x1a\x1cgranary/node/v1/review.proto\x1a\x17granary/v1/access.proto\x1a\x1egranary/v1/access_effect.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x1dgranary/v1/provisioning.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\x9f\x05\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -14452,7 +14461,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bunproven\x18\f \x01(\bR\bunproven\x12'\n" +
 	"\x0frefuse_widening\x18\r \x01(\bR\x0erefuseWidening\x12\x1e\n" +
 	"\n" +
-	"for_answer\x18\xae\r \x01(\bR\tforAnswer\x12B\n" +
+	"for_answer\x18\xae\r \x01(\bR\tforAnswer\x12\x1b\n" +
+	"\tby_member\x18\x0e \x01(\bR\bbyMember\x12B\n" +
 	"\rscoped_caller\x18( \x01(\v2\x1d.granary.node.v1.ScopedCallerR\fscopedCaller\x12/\n" +
 	"\x06reader\x182 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x120\n" +
 	"\aas_user\x184 \x01(\v2\x17.granary.node.v1.ReaderR\x06asUser\"&\n" +

@@ -369,10 +369,12 @@ func (x *ReadIndex) GetSearches() []*LoggedSearch {
 }
 
 type LoggedSearch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Query         string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	Took          *durationpb.Duration   `protobuf:"bytes,2,opt,name=took,proto3" json:"took,omitempty"`
-	Answered      bool                   `protobuf:"varint,3,opt,name=answered,proto3" json:"answered,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Query    string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	Took     *durationpb.Duration   `protobuf:"bytes,2,opt,name=took,proto3" json:"took,omitempty"`
+	Answered bool                   `protobuf:"varint,3,opt,name=answered,proto3" json:"answered,omitempty"`
+	// The principal, if Header.by_member was set.
+	Member        string `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,13 @@ func (x *LoggedSearch) GetAnswered() bool {
 		return x.Answered
 	}
 	return false
+}
+
+func (x *LoggedSearch) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
 }
 
 type ReadIndexResult struct {
@@ -818,11 +827,12 @@ const file_granary_node_v1_replica_proto_rawDesc = "" +
 	"\tReadIndex\x12+\n" +
 	"\x11settings_revision\x18\x01 \x01(\x03R\x10settingsRevision\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x129\n" +
-	"\bsearches\x18\x03 \x03(\v2\x1d.granary.node.v1.LoggedSearchR\bsearches\"o\n" +
+	"\bsearches\x18\x03 \x03(\v2\x1d.granary.node.v1.LoggedSearchR\bsearches\"\x87\x01\n" +
 	"\fLoggedSearch\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12-\n" +
 	"\x04took\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04took\x12\x1a\n" +
-	"\banswered\x18\x03 \x01(\bR\banswered\"\xbe\x02\n" +
+	"\banswered\x18\x03 \x01(\bR\banswered\x12\x16\n" +
+	"\x06member\x18\x04 \x01(\tR\x06member\"\xbe\x02\n" +
 	"\x0fReadIndexResult\x12>\n" +
 	"\tcommitted\x18\x01 \x01(\v2 .granary.node.v1.JournalPositionR\tcommitted\x12\x1d\n" +
 	"\n" +

@@ -32,7 +32,7 @@ type RecordQuestion struct {
 	Unanswered string `protobuf:"bytes,2,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	// It went to several knowledge bases, and none contributed.
 	Shared bool `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`
-	// Keep only the day.
+	// Tells a node of release 0.8.0 to keep only the day. Later ones always do.
 	Anonymous bool `protobuf:"varint,4,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
 	// The question to list as answered in part, or empty. It excludes `unanswered`.
 	PartlyAnswered string `protobuf:"bytes,5,opt,name=partly_answered,json=partlyAnswered,proto3" json:"partly_answered,omitempty"`

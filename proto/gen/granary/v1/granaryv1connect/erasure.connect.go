@@ -99,11 +99,12 @@ type ErasureServiceClient interface {
 	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
 	// Returns the data that the tenant holds about one end user, for a subject access request.
+	// Errors: FAILED_PRECONDITION (USER_AMBIGUOUS).
 	ExportEndUser(context.Context, *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error)
-	// Permanently deletes one end user's feedback in all knowledge bases, and their stored
-	// conversations. A member is removed first, as by DeleteMember. Apart from that, groups, roles,
-	// access rules and the audit log are not changed. If the call fails, repeat it: the receipt counts
-	// what that call erased. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	// Permanently deletes one end user's feedback in all knowledge bases, their stored conversations
+	// and their private files. A member is removed first, as by DeleteMember. Apart from that, groups,
+	// roles, access rules and the audit log are not changed. If the call fails, repeat it: the receipt
+	// counts what that call erased. Errors: FAILED_PRECONDITION (USER_AMBIGUOUS, UPGRADE_UNFINISHED).
 	EraseEndUser(context.Context, *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error)
 }
 
@@ -123,11 +124,12 @@ type ErasureServiceHandler interface {
 	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
 	// Returns the data that the tenant holds about one end user, for a subject access request.
+	// Errors: FAILED_PRECONDITION (USER_AMBIGUOUS).
 	ExportEndUser(context.Context, *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error)
-	// Permanently deletes one end user's feedback in all knowledge bases, and their stored
-	// conversations. A member is removed first, as by DeleteMember. Apart from that, groups, roles,
-	// access rules and the audit log are not changed. If the call fails, repeat it: the receipt counts
-	// what that call erased. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	// Permanently deletes one end user's feedback in all knowledge bases, their stored conversations
+	// and their private files. A member is removed first, as by DeleteMember. Apart from that, groups,
+	// roles, access rules and the audit log are not changed. If the call fails, repeat it: the receipt
+	// counts what that call erased. Errors: FAILED_PRECONDITION (USER_AMBIGUOUS, UPGRADE_UNFINISHED).
 	EraseEndUser(context.Context, *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error)
 }
 

@@ -217,7 +217,8 @@ type MemberServiceClient interface {
 	// Removes the second factor of a member who has lost it, and ends their sessions. Their password
 	// stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	ResetMemberSecondFactor(context.Context, *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error)
-	// Removes a member with their sessions, roles and groups. API keys that they created stay valid
+	// Removes a member with their sessions, roles and groups, and erases their conversations, stored
+	// answers and private files. API keys that they created stay valid
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)
@@ -270,7 +271,8 @@ type MemberServiceHandler interface {
 	// Removes the second factor of a member who has lost it, and ends their sessions. Their password
 	// stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	ResetMemberSecondFactor(context.Context, *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error)
-	// Removes a member with their sessions, roles and groups. API keys that they created stay valid
+	// Removes a member with their sessions, roles and groups, and erases their conversations, stored
+	// answers and private files. API keys that they created stay valid
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)

@@ -231,7 +231,8 @@ type QualityServiceClient interface {
 	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
 	// entirely or in part. Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first. A
+	// member's query is listed once three members have made it.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
 	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
 	// queries are ignored.
@@ -312,7 +313,8 @@ type QualityServiceHandler interface {
 	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer,
 	// entirely or in part. Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first. A
+	// member's query is listed once three members have made it.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
 	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
 	// queries are ignored.

@@ -8,6 +8,8 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Attachment, Turn } from "./ask_pb.js";
 import { file_granary_v1_ask } from "./ask_pb.js";
+import type { File } from "./file_pb.js";
+import { file_granary_v1_file } from "./file_pb.js";
 import type { Member } from "./member_pb.js";
 import { file_granary_v1_member } from "./member_pb.js";
 import type { Feedback } from "./search_pb.js";
@@ -18,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/erasure.proto.
  */
 export const file_granary_v1_erasure: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL2VyYXN1cmUucHJvdG8SCmdyYW5hcnkudjEi0wEKDUVyYXN1cmVDb3VudHMSFwoPa25vd2xlZGdlX2Jhc2VzGAEgASgDEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSDwoHdmVjdG9ycxgEIAEoAxINCgVibG9icxgFIAEoAxIOCgZldmVudHMYBiABKAMSFQoNY2FjaGVkX2NodW5rcxgHIAEoAxIWCg5hY2Nlc3NfZW50cmllcxgIIAEoAxIQCghmZWVkYmFjaxgJIAEoAxIVCg1jb252ZXJzYXRpb25zGAogASgDIrgCCg5FcmFzdXJlUmVjZWlwdBIMCgRuYW1lGAEgASgJEg4KBnRhcmdldBgCIAEoCRILCgN1aWQYAyABKAkSDgoGdGVuYW50GAQgASgJEhQKDHJlcXVlc3RlZF9ieRgFIAEoCRIwCgxyZXF1ZXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjEKDWNvbXBsZXRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgIIAEoCRIpCgZjb3VudHMYCSABKAsyGS5ncmFuYXJ5LnYxLkVyYXN1cmVDb3VudHMSFQoNa2V5X2Rlc3Ryb3llZBgKIAEoCBIMCgRub2RlGAsgASgJEhAKCGVudmVsb3BlGAwgASgMIigKGEdldEVyYXN1cmVSZWNlaXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkgKGUdldEVyYXN1cmVSZWNlaXB0UmVzcG9uc2USKwoHcmVjZWlwdBgBIAEoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQibQoaTGlzdEVyYXN1cmVSZWNlaXB0c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSFgoOa25vd2xlZGdlX2Jhc2UYAyABKAkSEAoIZG9jdW1lbnQYBCABKAkiZAobTGlzdEVyYXN1cmVSZWNlaXB0c1Jlc3BvbnNlEiwKCHJlY2VpcHRzGAEgAygLMhouZ3JhbmFyeS52MS5FcmFzdXJlUmVjZWlwdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiFgoUR2V0UmVjZWlwdEtleVJlcXVlc3QiOwoVR2V0UmVjZWlwdEtleVJlc3BvbnNlEg4KBmtleV9pZBgBIAEoCRISCgpwdWJsaWNfa2V5GAIgASgJIiQKFEV4cG9ydEVuZFVzZXJSZXF1ZXN0EgwKBHVzZXIYASABKAkiUQoPRW5kVXNlckZlZWRiYWNrEhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEiYKCGZlZWRiYWNrGAIgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjayJxChJTdG9yZWRDb252ZXJzYXRpb24SHwoFdHVybnMYASADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFdGl0bGUYAiABKAkSKwoLYXR0YWNobWVudHMYAyADKAsyFi5ncmFuYXJ5LnYxLkF0dGFjaG1lbnQiywEKFUV4cG9ydEVuZFVzZXJSZXNwb25zZRItCghmZWVkYmFjaxgBIAMoCzIbLmdyYW5hcnkudjEuRW5kVXNlckZlZWRiYWNrEjUKDWNvbnZlcnNhdGlvbnMYAiADKAsyHi5ncmFuYXJ5LnYxLlN0b3JlZENvbnZlcnNhdGlvbhIOCgZncm91cHMYAyADKAkSIgoGbWVtYmVyGFogASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISGAoQbG9nZ2VkX3F1ZXN0aW9ucxgEIAMoCSIjChNFcmFzZUVuZFVzZXJSZXF1ZXN0EgwKBHVzZXIYASABKAkiVQoURXJhc2VFbmRVc2VyUmVzcG9uc2USKwoHcmVjZWlwdBgBIAEoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSEAoId2FybmluZ3MYAiADKAkiUgoZTGlzdFRlbmFudEVyYXN1cmVzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIOCgZ0ZW5hbnQYAyABKAkiYwoaTGlzdFRlbmFudEVyYXN1cmVzUmVzcG9uc2USLAoIcmVjZWlwdHMYASADKAsyGi5ncmFuYXJ5LnYxLkVyYXN1cmVSZWNlaXB0EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCTLyAwoORXJhc3VyZVNlcnZpY2USZQoRR2V0RXJhc3VyZVJlY2VpcHQSJC5ncmFuYXJ5LnYxLkdldEVyYXN1cmVSZWNlaXB0UmVxdWVzdBolLmdyYW5hcnkudjEuR2V0RXJhc3VyZVJlY2VpcHRSZXNwb25zZSIDkAIBEmsKE0xpc3RFcmFzdXJlUmVjZWlwdHMSJi5ncmFuYXJ5LnYxLkxpc3RFcmFzdXJlUmVjZWlwdHNSZXF1ZXN0GicuZ3JhbmFyeS52MS5MaXN0RXJhc3VyZVJlY2VpcHRzUmVzcG9uc2UiA5ACARJZCg1HZXRSZWNlaXB0S2V5EiAuZ3JhbmFyeS52MS5HZXRSZWNlaXB0S2V5UmVxdWVzdBohLmdyYW5hcnkudjEuR2V0UmVjZWlwdEtleVJlc3BvbnNlIgOQAgESWQoNRXhwb3J0RW5kVXNlchIgLmdyYW5hcnkudjEuRXhwb3J0RW5kVXNlclJlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cG9ydEVuZFVzZXJSZXNwb25zZSIDkAIBElYKDEVyYXNlRW5kVXNlchIfLmdyYW5hcnkudjEuRXJhc2VFbmRVc2VyUmVxdWVzdBogLmdyYW5hcnkudjEuRXJhc2VFbmRVc2VyUmVzcG9uc2UiA5ACAjJ/ChNFcmFzdXJlQWRtaW5TZXJ2aWNlEmgKEkxpc3RUZW5hbnRFcmFzdXJlcxIlLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVxdWVzdBomLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_member, file_granary_v1_search]);
+  fileDesc("ChhncmFuYXJ5L3YxL2VyYXN1cmUucHJvdG8SCmdyYW5hcnkudjEi0wEKDUVyYXN1cmVDb3VudHMSFwoPa25vd2xlZGdlX2Jhc2VzGAEgASgDEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSDwoHdmVjdG9ycxgEIAEoAxINCgVibG9icxgFIAEoAxIOCgZldmVudHMYBiABKAMSFQoNY2FjaGVkX2NodW5rcxgHIAEoAxIWCg5hY2Nlc3NfZW50cmllcxgIIAEoAxIQCghmZWVkYmFjaxgJIAEoAxIVCg1jb252ZXJzYXRpb25zGAogASgDIrgCCg5FcmFzdXJlUmVjZWlwdBIMCgRuYW1lGAEgASgJEg4KBnRhcmdldBgCIAEoCRILCgN1aWQYAyABKAkSDgoGdGVuYW50GAQgASgJEhQKDHJlcXVlc3RlZF9ieRgFIAEoCRIwCgxyZXF1ZXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjEKDWNvbXBsZXRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgIIAEoCRIpCgZjb3VudHMYCSABKAsyGS5ncmFuYXJ5LnYxLkVyYXN1cmVDb3VudHMSFQoNa2V5X2Rlc3Ryb3llZBgKIAEoCBIMCgRub2RlGAsgASgJEhAKCGVudmVsb3BlGAwgASgMIigKGEdldEVyYXN1cmVSZWNlaXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkgKGUdldEVyYXN1cmVSZWNlaXB0UmVzcG9uc2USKwoHcmVjZWlwdBgBIAEoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQibQoaTGlzdEVyYXN1cmVSZWNlaXB0c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSFgoOa25vd2xlZGdlX2Jhc2UYAyABKAkSEAoIZG9jdW1lbnQYBCABKAkiZAobTGlzdEVyYXN1cmVSZWNlaXB0c1Jlc3BvbnNlEiwKCHJlY2VpcHRzGAEgAygLMhouZ3JhbmFyeS52MS5FcmFzdXJlUmVjZWlwdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiFgoUR2V0UmVjZWlwdEtleVJlcXVlc3QiOwoVR2V0UmVjZWlwdEtleVJlc3BvbnNlEg4KBmtleV9pZBgBIAEoCRISCgpwdWJsaWNfa2V5GAIgASgJIiQKFEV4cG9ydEVuZFVzZXJSZXF1ZXN0EgwKBHVzZXIYASABKAkiUQoPRW5kVXNlckZlZWRiYWNrEhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEiYKCGZlZWRiYWNrGAIgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjayJxChJTdG9yZWRDb252ZXJzYXRpb24SHwoFdHVybnMYASADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFdGl0bGUYAiABKAkSKwoLYXR0YWNobWVudHMYAyADKAsyFi5ncmFuYXJ5LnYxLkF0dGFjaG1lbnQigQEKD0VuZFVzZXJJZGVudGl0eRIMCgRuYW1lGAEgASgJEhMKC2Rlc2NyaXB0aW9uGAIgASgJEg0KBWVtYWlsGAMgASgJEi8KC3JlbW92ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBILCgNpZHMYBSADKAkiPgoLRW5kVXNlckZpbGUSHgoEZmlsZRgBIAEoCzIQLmdyYW5hcnkudjEuRmlsZRIPCgdjb250ZW50GAIgASgMIrICChVFeHBvcnRFbmRVc2VyUmVzcG9uc2USLQoIZmVlZGJhY2sYASADKAsyGy5ncmFuYXJ5LnYxLkVuZFVzZXJGZWVkYmFjaxI1Cg1jb252ZXJzYXRpb25zGAIgAygLMh4uZ3JhbmFyeS52MS5TdG9yZWRDb252ZXJzYXRpb24SDgoGZ3JvdXBzGAMgAygJEiIKBm1lbWJlchhaIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEhgKEGxvZ2dlZF9xdWVzdGlvbnMYBCADKAkSKwoGcGVyc29uGAUgASgLMhsuZ3JhbmFyeS52MS5FbmRVc2VySWRlbnRpdHkSJgoFZmlsZXMYBiADKAsyFy5ncmFuYXJ5LnYxLkVuZFVzZXJGaWxlEhAKCHdhcm5pbmdzGAcgAygJIiMKE0VyYXNlRW5kVXNlclJlcXVlc3QSDAoEdXNlchgBIAEoCSKYAQoURXJhc2VFbmRVc2VyUmVzcG9uc2USKwoHcmVjZWlwdBgBIAEoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSEAoId2FybmluZ3MYAiADKAkSKwoGcGVyc29uGAMgASgLMhsuZ3JhbmFyeS52MS5FbmRVc2VySWRlbnRpdHkSFAoMZXJhc2VkX2ZpbGVzGAQgASgDIlIKGUxpc3RUZW5hbnRFcmFzdXJlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSDgoGdGVuYW50GAMgASgJImMKGkxpc3RUZW5hbnRFcmFzdXJlc1Jlc3BvbnNlEiwKCHJlY2VpcHRzGAEgAygLMhouZ3JhbmFyeS52MS5FcmFzdXJlUmVjZWlwdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAky8gMKDkVyYXN1cmVTZXJ2aWNlEmUKEUdldEVyYXN1cmVSZWNlaXB0EiQuZ3JhbmFyeS52MS5HZXRFcmFzdXJlUmVjZWlwdFJlcXVlc3QaJS5ncmFuYXJ5LnYxLkdldEVyYXN1cmVSZWNlaXB0UmVzcG9uc2UiA5ACARJrChNMaXN0RXJhc3VyZVJlY2VpcHRzEiYuZ3JhbmFyeS52MS5MaXN0RXJhc3VyZVJlY2VpcHRzUmVxdWVzdBonLmdyYW5hcnkudjEuTGlzdEVyYXN1cmVSZWNlaXB0c1Jlc3BvbnNlIgOQAgESWQoNR2V0UmVjZWlwdEtleRIgLmdyYW5hcnkudjEuR2V0UmVjZWlwdEtleVJlcXVlc3QaIS5ncmFuYXJ5LnYxLkdldFJlY2VpcHRLZXlSZXNwb25zZSIDkAIBElkKDUV4cG9ydEVuZFVzZXISIC5ncmFuYXJ5LnYxLkV4cG9ydEVuZFVzZXJSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBvcnRFbmRVc2VyUmVzcG9uc2UiA5ACARJWCgxFcmFzZUVuZFVzZXISHy5ncmFuYXJ5LnYxLkVyYXNlRW5kVXNlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkVyYXNlRW5kVXNlclJlc3BvbnNlIgOQAgIyfwoTRXJhc3VyZUFkbWluU2VydmljZRJoChJMaXN0VGVuYW50RXJhc3VyZXMSJS5ncmFuYXJ5LnYxLkxpc3RUZW5hbnRFcmFzdXJlc1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RUZW5hbnRFcmFzdXJlc1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_file, file_granary_v1_member, file_granary_v1_search]);
 
 /**
  * The number of erased items by type.
@@ -334,7 +336,8 @@ export const GetReceiptKeyResponseSchema: GenMessage<GetReceiptKeyResponse> = /*
  */
 export type ExportEndUserRequest = Message<"granary.v1.ExportEndUserRequest"> & {
   /**
-   * The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+   * The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+   * has or has had, or the name of an EndUserIdentity.
    *
    * @generated from field: string user = 1;
    */
@@ -410,6 +413,82 @@ export const StoredConversationSchema: GenMessage<StoredConversation> = /*@__PUR
   messageDesc(file_granary_v1_erasure, 10);
 
 /**
+ * The person whom an export or an erasure has meant.
+ *
+ * @generated from message granary.v1.EndUserIdentity
+ */
+export type EndUserIdentity = Message<"granary.v1.EndUserIdentity"> & {
+  /**
+   * Means only this person. For a present or former member, it has the format member:{id}.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Says who that is, such as "the member kim@example.com".
+   *
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * The present or last address of a member.
+   *
+   * @generated from field: string email = 3;
+   */
+  email: string;
+
+  /**
+   * Set if they were no longer a member when the call began.
+   *
+   * @generated from field: google.protobuf.Timestamp remove_time = 4;
+   */
+  removeTime?: Timestamp;
+
+  /**
+   * The subjects and addresses under which their data was looked up.
+   *
+   * @generated from field: repeated string ids = 5;
+   */
+  ids: string[];
+};
+
+/**
+ * Describes the message granary.v1.EndUserIdentity.
+ * Use `create(EndUserIdentitySchema)` to create a new message.
+ */
+export const EndUserIdentitySchema: GenMessage<EndUserIdentity> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 11);
+
+/**
+ * A private file that an end user has uploaded.
+ *
+ * @generated from message granary.v1.EndUserFile
+ */
+export type EndUserFile = Message<"granary.v1.EndUserFile"> & {
+  /**
+   * @generated from field: granary.v1.File file = 1;
+   */
+  file?: File;
+
+  /**
+   * Empty if it does not fit into the 2 MiB that an export has for all files. Then call DownloadFile
+   * with include_private.
+   *
+   * @generated from field: bytes content = 2;
+   */
+  content: Uint8Array;
+};
+
+/**
+ * Describes the message granary.v1.EndUserFile.
+ * Use `create(EndUserFileSchema)` to create a new message.
+ */
+export const EndUserFileSchema: GenMessage<EndUserFile> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 12);
+
+/**
  * @generated from message granary.v1.ExportEndUserResponse
  */
 export type ExportEndUserResponse = Message<"granary.v1.ExportEndUserResponse"> & {
@@ -446,6 +525,25 @@ export type ExportEndUserResponse = Message<"granary.v1.ExportEndUserResponse"> 
    * @generated from field: repeated string logged_questions = 4;
    */
   loggedQuestions: string[];
+
+  /**
+   * Unset if nothing was found.
+   *
+   * @generated from field: granary.v1.EndUserIdentity person = 5;
+   */
+  person?: EndUserIdentity;
+
+  /**
+   * @generated from field: repeated granary.v1.EndUserFile files = 6;
+   */
+  files: EndUserFile[];
+
+  /**
+   * Says what was left out, because it is another holder's of the same address.
+   *
+   * @generated from field: repeated string warnings = 7;
+   */
+  warnings: string[];
 };
 
 /**
@@ -453,14 +551,15 @@ export type ExportEndUserResponse = Message<"granary.v1.ExportEndUserResponse"> 
  * Use `create(ExportEndUserResponseSchema)` to create a new message.
  */
 export const ExportEndUserResponseSchema: GenMessage<ExportEndUserResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 11);
+  messageDesc(file_granary_v1_erasure, 13);
 
 /**
  * @generated from message granary.v1.EraseEndUserRequest
  */
 export type EraseEndUserRequest = Message<"granary.v1.EraseEndUserRequest"> & {
   /**
-   * The user of scoped tokens and of as_user, the subject of access tokens, or a member's address.
+   * The user of scoped tokens and of as_user, the subject of access tokens, an address that a member
+   * has or has had, or the name of an EndUserIdentity.
    *
    * @generated from field: string user = 1;
    */
@@ -472,7 +571,7 @@ export type EraseEndUserRequest = Message<"granary.v1.EraseEndUserRequest"> & {
  * Use `create(EraseEndUserRequestSchema)` to create a new message.
  */
 export const EraseEndUserRequestSchema: GenMessage<EraseEndUserRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 12);
+  messageDesc(file_granary_v1_erasure, 14);
 
 /**
  * @generated from message granary.v1.EraseEndUserResponse
@@ -484,11 +583,23 @@ export type EraseEndUserResponse = Message<"granary.v1.EraseEndUserResponse"> & 
   receipt?: ErasureReceipt;
 
   /**
-   * Says so if nothing was stored about the user.
+   * Says what was left alone, or that nothing was stored about the user.
    *
    * @generated from field: repeated string warnings = 2;
    */
   warnings: string[];
+
+  /**
+   * @generated from field: granary.v1.EndUserIdentity person = 3;
+   */
+  person?: EndUserIdentity;
+
+  /**
+   * The number of erased private files. Each has a receipt of its own.
+   *
+   * @generated from field: int64 erased_files = 4;
+   */
+  erasedFiles: bigint;
 };
 
 /**
@@ -496,7 +607,7 @@ export type EraseEndUserResponse = Message<"granary.v1.EraseEndUserResponse"> & 
  * Use `create(EraseEndUserResponseSchema)` to create a new message.
  */
 export const EraseEndUserResponseSchema: GenMessage<EraseEndUserResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 13);
+  messageDesc(file_granary_v1_erasure, 15);
 
 /**
  * @generated from message granary.v1.ListTenantErasuresRequest
@@ -529,7 +640,7 @@ export type ListTenantErasuresRequest = Message<"granary.v1.ListTenantErasuresRe
  * Use `create(ListTenantErasuresRequestSchema)` to create a new message.
  */
 export const ListTenantErasuresRequestSchema: GenMessage<ListTenantErasuresRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 14);
+  messageDesc(file_granary_v1_erasure, 16);
 
 /**
  * @generated from message granary.v1.ListTenantErasuresResponse
@@ -553,7 +664,7 @@ export type ListTenantErasuresResponse = Message<"granary.v1.ListTenantErasuresR
  * Use `create(ListTenantErasuresResponseSchema)` to create a new message.
  */
 export const ListTenantErasuresResponseSchema: GenMessage<ListTenantErasuresResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 15);
+  messageDesc(file_granary_v1_erasure, 17);
 
 /**
  * Provides erasure receipts: proof that data of the caller's tenant was permanently deleted. A
@@ -596,6 +707,7 @@ export const ErasureService: GenService<{
   },
   /**
    * Returns the data that the tenant holds about one end user, for a subject access request.
+   * Errors: FAILED_PRECONDITION (USER_AMBIGUOUS).
    *
    * @generated from rpc granary.v1.ErasureService.ExportEndUser
    */
@@ -605,10 +717,10 @@ export const ErasureService: GenService<{
     output: typeof ExportEndUserResponseSchema;
   },
   /**
-   * Permanently deletes one end user's feedback in all knowledge bases, and their stored
-   * conversations. A member is removed first, as by DeleteMember. Apart from that, groups, roles,
-   * access rules and the audit log are not changed. If the call fails, repeat it: the receipt counts
-   * what that call erased. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   * Permanently deletes one end user's feedback in all knowledge bases, their stored conversations
+   * and their private files. A member is removed first, as by DeleteMember. Apart from that, groups,
+   * roles, access rules and the audit log are not changed. If the call fails, repeat it: the receipt
+   * counts what that call erased. Errors: FAILED_PRECONDITION (USER_AMBIGUOUS, UPGRADE_UNFINISHED).
    *
    * @generated from rpc granary.v1.ErasureService.EraseEndUser
    */

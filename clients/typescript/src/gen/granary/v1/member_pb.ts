@@ -1774,7 +1774,8 @@ export const MemberService: GenService<{
     output: typeof ResetMemberSecondFactorResponseSchema;
   },
   /**
-   * Removes a member with their sessions, roles and groups. API keys that they created stay valid
+   * Removes a member with their sessions, roles and groups, and erases their conversations, stored
+   * answers and private files. API keys that they created stay valid
    * unless revoke_api_keys is set, and the header Granary-Warning lists them.
    * Errors: NOT_FOUND (MEMBER_NOT_FOUND).
    *

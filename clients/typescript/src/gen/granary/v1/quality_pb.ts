@@ -223,6 +223,7 @@ export type SearchCount = Message<"granary.v1.SearchCount"> & {
 
   /**
    * Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
+   * Those of members count only by the day.
    *
    * @generated from field: int64 unanswered = 3;
    */
@@ -273,6 +274,8 @@ export type UnansweredQuestion = Message<"granary.v1.UnansweredQuestion"> & {
   reports: bigint;
 
   /**
+   * The start of the day (UTC) of its last use.
+   *
    * @generated from field: google.protobuf.Timestamp last_time = 4;
    */
   lastTime?: Timestamp;
@@ -356,6 +359,8 @@ export type FrequentQuery = Message<"granary.v1.FrequentQuery"> & {
   searches: bigint;
 
   /**
+   * The start of the day (UTC) of its last use.
+   *
    * @generated from field: google.protobuf.Timestamp last_time = 3;
    */
   lastTime?: Timestamp;
@@ -1230,7 +1235,7 @@ export type ReviewItem = Message<"granary.v1.ReviewItem"> & {
   unansweredCount: bigint;
 
   /**
-   * When it last happened. Under an anonymous answer log, a question has only its day (UTC).
+   * When it last happened. A question without an author has only its day (UTC).
    *
    * @generated from field: google.protobuf.Timestamp last_time = 7;
    */
@@ -1686,7 +1691,8 @@ export const QualityService: GenService<{
     output: typeof ListUnansweredQuestionsResponseSchema;
   },
   /**
-   * Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+   * Lists up to 100 queries that were searched for in the last 30 days, most frequent first. A
+   * member's query is listed once three members have made it.
    *
    * @generated from rpc granary.v1.QualityService.ListFrequentQueries
    */
