@@ -164,6 +164,9 @@ test("L10: a passage that the widget missed is found, and answered from @long", 
   await expect(page.getByRole("checkbox", { name: "office.md" })).toBeChecked();
   await expect(page.getByRole("dialog")).toContainText("Taxis are not refunded.");
   await page.getByRole("textbox", { name: "Answer", exact: true }).fill(bicycles);
+  await expect(page.getByRole("dialog").getByRole("textbox", { name: "Question" })).toBeEmpty();
+  await checkAppearance(page, "inbox-verify");
+  await button(page, "Use these words").click();
   await button(page, "Verify and save").click();
   await expect(page.getByText("is ready.")).toBeVisible();
   await button(page, "Ask again").click();

@@ -312,7 +312,7 @@ function RemoveMember({ member, onRemoved }: { member: Member; onRemoved(): void
   return (
     <CallDialog
       title={`Remove ${member.email}?`}
-      says="Their sessions end within a second, and they lose their roles, groups and conversations."
+      says="Their sessions end within a second, and they lose their roles, groups, conversations and private uploads."
       action="Remove member"
       danger
       method={deleteMember}

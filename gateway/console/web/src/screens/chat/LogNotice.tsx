@@ -14,19 +14,26 @@ export function useReviewSettings(): ReviewSettings | undefined {
   return useCallQuery(QualityService.method.getReviewSettings, {}, options).data?.settings;
 }
 
-/** Tells users, before they ask, that their questions are logged. */
+/** Tells users, before they ask, what others can see of their questions. */
 export function LogNotice(): ReactNode {
-  const { answerLog = AnswerLog.OFF, retentionDays = 0 } = useReviewSettings() ?? {};
+  const settings = useReviewSettings();
+  const { answerLog = AnswerLog.OFF, retentionDays = 0 } = settings ?? {};
   useEffect(() => {
     announcedLog.set(answerLog);
     return () => announcedLog.set(AnswerLog.OFF);
   }, [answerLog]);
 
-  if (answerLog === AnswerLog.OFF) return null;
   return (
     <Text size="xs" c="dimmed" w="100%" role="note">
-      Editors can read your questions and the answers for {count(retentionDays, "day")},{" "}
-      {answerLog === AnswerLog.NAMED ? "with" : "without"} your name.
+      {settings && describe(answerLog, retentionDays)}
     </Text>
   );
+}
+
+function describe(log: AnswerLog, days: number): string {
+  if (log === AnswerLog.OFF) {
+    return "Editors see a question, without your name, if it finds no full answer or several people ask it.";
+  }
+  const name = log === AnswerLog.NAMED ? "with" : "without";
+  return `Editors can read your questions and the answers for ${count(days, "day")}, ${name} your name.`;
 }

@@ -32,7 +32,10 @@ async function readOffer(name: string, signal: AbortSignal): Promise<Offer> {
 
   const newest = { parent: name, states: [DocumentState.READY], order: ListOrder.NEWEST_FIRST, pageSize: maxDocuments };
   const { documents } = await api(DocumentService).listDocuments(newest, { signal });
-  return { written: [], derived: subjectsOf(documents).map((subject) => `Summarize “${subject}”`) };
+
+  // The title of a verified answer is a question, often in the words of the colleague who asked it.
+  const files = documents.filter(({ verification }) => !verification);
+  return { written: [], derived: subjectsOf(files).map((subject) => `Summarize “${subject}”`) };
 }
 
 /** Returns the titles that each name one document. Names stand in only if there is no such title. */

@@ -5,9 +5,9 @@ import { useCallQuery } from "../../api/calls";
 import { count } from "../../ui/format";
 import { Section } from "../../ui/Page";
 import { EmptyState, QueryResult } from "../../ui/QueryResult";
-import { RelativeTime } from "../../ui/RelativeTime";
 import { isLocked, Locked } from "./locked";
 import { AskLink, Row, Rows } from "./parts";
+import { When } from "./When";
 
 export function TopQueries({ kb }: { kb: string }): ReactNode {
   const read = useCallQuery(QualityService.method.listFrequentQueries, { knowledgeBase: kb });
@@ -16,7 +16,7 @@ export function TopQueries({ kb }: { kb: string }): ReactNode {
   return (
     <Section
       title="Top queries"
-      about="The most frequent searches and questions. A query leaves the list after 30 days without a search."
+      about="The most frequent searches and questions. Those of members appear once three of them have asked the same. A query leaves the list after 30 days without a search."
     >
       <QueryResult of={read}>
         {({ queries }) =>
@@ -25,7 +25,7 @@ export function TopQueries({ kb }: { kb: string }): ReactNode {
               {queries.map(({ query, searches, lastTime }) => (
                 <Row
                   key={query}
-                  about={<RelativeTime time={lastTime} />}
+                  about={lastTime && <When time={lastTime} />}
                   aside={<Text size="sm">{count(searches, "search", "searches")}</Text>}
                 >
                   <AskLink kb={kb} query={query} />

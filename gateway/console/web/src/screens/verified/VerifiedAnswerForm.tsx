@@ -133,6 +133,9 @@ function Form({
   const change = useMutation({ mutationFn: (form: FormData) => save(kb, form, chosen, stored?.document) });
   const reason = reviewReason(verification);
 
+  // The question of a complaint may be personal, so publishing its words takes a decision.
+  const [wording, setWording] = useState(stored?.document.displayName ?? "");
+
   return (
     <Dialog
       title={stored ? "Review the verified answer" : "Write a verified answer"}
@@ -152,8 +155,17 @@ function Form({
         description="Everybody who gets the answer can read it, so leave out personal details"
         required
         maxLength={1024}
-        defaultValue={stored?.document.displayName ?? question}
+        value={wording}
+        onChange={(event) => setWording(event.currentTarget.value)}
       />
+      {question && !stored && wording !== question && (
+        <Text size="sm" className="written">
+          They asked: “{question}”{" "}
+          <Anchor component="button" type="button" size="sm" underline="always" onClick={() => setWording(question)}>
+            Use these words
+          </Anchor>
+        </Text>
+      )}
       {passage && <Prose text={passage.text} mediaType={passage.mediaType} />}
       <Textarea name="answer" label="Answer" required rows={6} defaultValue={stored?.answer} />
       <DocumentChoice kb={kb} legend="Based on" chosen={chosen} onChange={setChosen} withoutAnswers />

@@ -1,15 +1,11 @@
-import { type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
 import { Badge } from "@mantine/core";
 import { AnswerOutcome } from "@v1/ask_pb";
 import { type ReviewItem, ReviewState } from "@v1/quality_pb";
 import { type Feedback, FeedbackKind } from "@v1/search_pb";
 import type { ReactNode } from "react";
 import { count } from "../../../ui/format";
-import { RelativeTime } from "../../../ui/RelativeTime";
 import { ratingColour } from "../Ratings";
-
-const secondsPerDay = 86_400;
-const day = new Intl.DateTimeFormat("en", { day: "numeric", month: "short", timeZone: "UTC" });
+import { When } from "../When";
 
 const kinds = new Map([
   [FeedbackKind.RIGHT, "Helpful"],
@@ -39,12 +35,6 @@ export function ItemFacts({ item }: { item: ReviewItem }): ReactNode {
       {lastTime && <When time={lastTime} />}
     </>
   );
-}
-
-/** An anonymous question has only its day. */
-function When({ time }: { time: Timestamp }): ReactNode {
-  const isDay = time.nanos === 0 && Number(time.seconds) % secondsPerDay === 0;
-  return isDay ? day.format(timestampDate(time)) : <RelativeTime time={time} />;
 }
 
 export function FeedbackBadge({ feedback: { kind, rating } }: { feedback: Feedback }): ReactNode {
