@@ -8469,8 +8469,8 @@ components:
             type: string
         listsOnly:
           description: |-
-            The caller is no admin, so gains and losses follow from the rule's own lists, without the
-            members of groups. They name only principals from the request.
+            The caller is no admin, so gains and losses say who may be affected, by the lists that change and
+            without the members of groups. They name only principals from the request.
           type: boolean
         partial:
           description: There are too many readers or different rules, so gains, losses or exclusions may be missing.
@@ -8493,6 +8493,9 @@ components:
         explanation:
           description: The exclusion and its remedy, in sentences.
           type: string
+        denied:
+          description: That rule's deny list has the principal, or one of its groups. Set only for admins.
+          type: boolean
     AccessGrant:
       description: |-
         A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole

@@ -82,6 +82,7 @@ func Compute(ctx context.Context, r Request) (Report, error) {
 			Principal:   e.Principal,
 			Folder:      e.Folder,
 			Uncertain:   e.IsUncertain,
+			Denied:      e.IsDenied,
 			Explanation: r.explain(e, []string{e.Principal}),
 		})
 	}
@@ -102,10 +103,11 @@ func Compute(ctx context.Context, r Request) (Report, error) {
 func audiencesOf(known *nodev1.Audiences, isAdmin bool) (all []kb.Audience) {
 	for _, a := range known.GetAudiences() {
 		audience := kb.Audience{
-			Principals: a.GetPrincipals(),
-			Reader:     wire.ReaderOf(a.GetReader()),
-			SeesAll:    a.GetSeesAll(),
-			HasMembers: a.GetHasMembers(),
+			Principals:   a.GetPrincipals(),
+			Reader:       wire.ReaderOf(a.GetReader()),
+			SeesAll:      a.GetSeesAll(),
+			HasMembers:   a.GetHasMembers(),
+			FromAccounts: a.GetFromAccounts(),
 		}
 		if isAdmin || len(audience.Principals) == 1 {
 			all = append(all, audience)
@@ -219,7 +221,9 @@ func (r Request) publicKeys(
 	}
 
 	if len(out) > 0 && !r.IsTenantAdmin {
-		return []*granaryv1.PublicKeyEffect{{GainedCount: int64(slices.Max(gained)), LostCount: int64(slices.Max(lost))}}
+		return []*granaryv1.PublicKeyEffect{
+			{GainedCount: int64(slices.Max(gained)), LostCount: int64(slices.Max(lost))},
+		}
 	}
 	return out
 }

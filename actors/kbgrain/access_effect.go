@@ -101,7 +101,14 @@ func computeEffect(ctx context.Context, b *base, r accesseffect.Request) (report
 }
 
 // awaitEffect works out the effect of a decision, and then calls next with a decider whose replies report it.
-func awaitEffect(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, d decision, decide decider, next func(decider)) {
+func awaitEffect(
+	g *kbGrain,
+	c grain.Call,
+	m *nodev1.KnowledgeBaseCall,
+	d decision,
+	decide decider,
+	next func(decider),
+) {
 	request := effectRequest(&g.base, m, d)
 
 	delay := maxEffectDelay
@@ -119,8 +126,11 @@ func awaitEffect(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, d decisi
 	}, func(err error) {
 		// During an upgrade, the tenant may be on a node that cannot be asked. That is no news for every change.
 		if err != nil && !apierror.Is(err, apierror.ReasonUnknownOperation) {
-			report.Warnings = append(report.Warnings, "The rule is set, but the server was too busy to check who gains "+
-				"and loses documents. Check single readers with granary doc explain-access.")
+			report.Warnings = append(
+				report.Warnings,
+				"The rule is set, but the server was too busy to check who gains "+
+					"and loses documents. Check single readers with granary doc explain-access.",
+			)
 		}
 		if request.Change.Subject == (kb.RuleSubject{}) { // the responses of uploads have only warnings
 			report.Effect = nil
@@ -182,7 +192,10 @@ func previewAccessChange(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) 
 			return
 		}
 
-		out := &granaryv1.PreviewAccessChangeResponse{Effect: report.Effect, Warnings: append(warnings, report.Warnings...)}
+		out := &granaryv1.PreviewAccessChangeResponse{
+			Effect:   report.Effect,
+			Warnings: append(warnings, report.Warnings...),
+		}
 		g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessPreview{AccessPreview: out}})
 	})
 }

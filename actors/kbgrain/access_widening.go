@@ -34,7 +34,9 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 	if len(w.Folders) > 0 {
 		ways = append(
 			ways,
-			"documents leave the restricted folder "+wire.NameSome(w.Folders)+", whose rule then no longer protects them",
+			"documents leave the restricted folder "+wire.NameSome(
+				w.Folders,
+			)+", whose rule then no longer protects them",
 		)
 	}
 	if d.widensBySettings {

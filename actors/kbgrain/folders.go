@@ -63,7 +63,12 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 		d.warn("Nothing was removed: the folder %q has no rule of its own.", folder)
 	}
 
-	request := kb.FolderRuleRequest{Folder: folder, Access: rule, KeepWhenMoved: r.KeepWhenMoved, Unshare: r.GetUnshare()}
+	request := kb.FolderRuleRequest{
+		Folder:        folder,
+		Access:        rule,
+		KeepWhenMoved: r.KeepWhenMoved,
+		Unshare:       r.GetUnshare(),
+	}
 	if r.GetKeepWhenMoved() && !g.cfg.Allows(kb.FeatureFollowingRules) { // the console asks for it by default
 		request.KeepWhenMoved = nil
 		d.warn("The rule cannot stay with moved documents until the upgrade is finished. Set it again then.")
@@ -125,7 +130,9 @@ func describeSharing(p kb.Policy, r kb.FolderRuleRequest) []string {
 	case len(others) == 0 || r.Unshare:
 		return nil
 	case r.Access == nil:
-		return []string{fmt.Sprintf("The rule stays on %s, where the folder's files have also been.", wire.NameSome(others))}
+		return []string{
+			fmt.Sprintf("The rule stays on %s, where the folder's files have also been.", wire.NameSome(others)),
+		}
 	}
 	return []string{fmt.Sprintf("The change also applies to %s, where the folder's files have also been. "+
 		"To change only one path, use --unshare.", wire.NameSome(others))}

@@ -20,9 +20,10 @@ func (g *tenantGrain) listAudiences(_ *nodev1.Header, op *nodev1.TenantCall_List
 				DeniedAs:         a.Reader.DeniedAs,
 				GroupsIncomplete: a.Reader.GroupsIncomplete,
 			},
-			SeesAll:    a.SeesAll,
-			Known:      a.IsKnown,
-			HasMembers: a.HasMembers,
+			SeesAll:      a.SeesAll,
+			Known:        a.IsKnown,
+			HasMembers:   a.HasMembers,
+			FromAccounts: a.FromAccounts,
 		})
 	}
 

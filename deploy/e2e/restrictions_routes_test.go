@@ -293,6 +293,7 @@ var outboundRoutes = slices.Concat(
 
 // exemptRoutes gives the reason why a route with such a field needs no row.
 var exemptRoutes = map[string]string{
+	"AccessRuleService/PreviewAccessChange":   "it stores nothing",
 	"ConnectorService/CheckConnector":         "it stores nothing",
 	"ConnectorService/PreviewConnector":       "it stores nothing",
 	"AuditService/ListAuditEvents":            "its filter selects calls, not documents",

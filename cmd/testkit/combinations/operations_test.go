@@ -39,6 +39,7 @@ var operations = []operation{
 	{"change group", 1, nil, (*testEnv).changeGroup},
 	{"remove and invite a colleague", 1, nil, (*testEnv).replaceColleague},
 
+	{"effect: as admin", 2, (*testEnv).usesRules, (*testEnv).checkEffectAsAdmin},
 	{"folder: set rule", 5, (*testEnv).usesRules, (*testEnv).changeFolderRule},
 	{"folder: move", 5, has(plain), (*testEnv).moveToAnyFolder},
 

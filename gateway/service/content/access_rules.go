@@ -83,7 +83,11 @@ func (s accessRules) SetFolderAccess(
 ) (*v1.SetFolderAccessResponse, error) {
 	if req.GetChange() == nil {
 		if req.KeepWhenMoved == nil && !req.GetUnshare() {
-			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "change", "A rule, an edit or a removal is required.")
+			return nil, rpc.Invalid(
+				apierror.ReasonRequestInvalid,
+				"change",
+				"A rule, an edit or a removal is required.",
+			)
 		}
 		if !s.Allows(kb.FeatureFollowingRules) { // a node of the previous release would remove the rule
 			return nil, kb.UpgradeUnfinished()

@@ -164,7 +164,12 @@ func (dir audienceIndex) firstExclusion(a Audience, layers []layer) (e Exclusion
 
 // isCertainlyMissing reports whether an allow list lacks the audience, whatever groups tokens state.
 func (dir audienceIndex) isCertainlyMissing(a Audience, rule *AccessRule) bool {
-	isOpaque := func(p string) bool { return strings.HasPrefix(p, GroupPrefix) && !dir.named[p].HasMembers }
+	// An identity provider tells the groups of a user only when they sign in.
+	lacksAccount := strings.HasPrefix(a.Principals[0], UserPrefix) && !a.FromAccounts
+	isOpaque := func(p string) bool {
+		group := dir.named[p]
+		return strings.HasPrefix(p, GroupPrefix) && (!group.HasMembers || group.FromAccounts && lacksAccount)
+	}
 	if isOpaque(a.Principals[0]) {
 		return false
 	}

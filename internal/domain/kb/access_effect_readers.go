@@ -11,7 +11,7 @@ import (
 // Bounds of the readers that are tried on a change. A trial of one reader on one class takes well under a microsecond.
 const (
 	maxTriedPrincipals = 1000
-	maxTrials          = 2_000_000
+	maxTrials          = 1_000_000
 )
 
 // Audience is readers whom the rules of a change treat alike: a user, a key, or those who are in some groups and whom
@@ -21,6 +21,8 @@ type Audience struct {
 	Reader     *Reader
 	SeesAll    bool // so no rule matters
 	HasMembers bool // of a group: the tenant knows some. Otherwise only tokens can say who is in it.
+	// FromAccounts marks a group that members' accounts state, and a user whose account has stated their groups.
+	FromAccounts bool
 }
 
 // ReaderChange is the number of documents that an audience gains, or loses.
@@ -78,74 +80,30 @@ func passesAll(r *Reader, layers []layer) bool {
 
 // Compare returns who gains documents and who loses some, with the highest numbers first. It leaves out an audience
 // that fares like all broader ones.
-func (v *Coverage) Compare(audiences []Audience) (gains, losses []ReaderChange) {
-	return compare(v.classes, audiences)
-}
-
-// CompareLists is [Coverage.Compare] for a caller who may neither read rules nor list the members of groups, and could
-// otherwise find out both by previewing rules. It uses only the lists that change. It names only the stated
-// principals, and has one entry without principals for all others.
-func (v *Coverage) CompareLists(stated []string) (gains, losses []ReaderChange) {
-	classes := make([]*class, len(v.classes))
-	for i, c := range v.classes {
-		classes[i] = &class{
-			before:    withoutLayers(c.before, c.after),
-			after:     withoutLayers(c.after, c.before),
-			documents: c.documents,
-		}
-	}
-
-	named, _ := v.Principals()
-	audiences := make([]Audience, len(named))
-	for i, p := range named {
-		audiences[i] = Audience{Principals: []string{p}, Reader: new(NewReader([]string{p}))}
-	}
-
-	stated = sortedSet(principal.NormalizeAll(stated))
-	isStated := func(p []string) bool { return contains(stated, principal.Unqualified(p[0])) }
-	anonymize := func(changes []ReaderChange) (out []ReaderChange) {
-		var others ReaderChange
-		for _, c := range changes {
-			if isStated(c.Principals) && c.Principals[0] != Everyone {
-				out = append(out, ReaderChange{Principals: c.Principals, Documents: c.Documents})
-			} else {
-				others.Documents = max(others.Documents, c.Documents)
-			}
-		}
-		if others.Documents > 0 {
-			out = append(out, others)
-		}
-		return out
-	}
-
-	gains, losses = compare(classes, audiences)
-	return anonymize(gains), anonymize(losses)
-}
-
-func withoutLayers(layers, others []layer) []layer {
-	return slices.DeleteFunc(slices.Clone(layers), func(l layer) bool {
-		return slices.ContainsFunc(others, func(o layer) bool { return isSameLayer(l, o) })
-	})
-}
-
-func compare(classes []*class, named []Audience) (gains, losses []ReaderChange) {
+func (v *Coverage) Compare(named []Audience) (gains, losses []ReaderChange) {
 	audiences := append([]Audience{{Principals: []string{Everyone}, Reader: &Reader{}}}, named...)
 
 	gained, lost := make([]int, len(audiences)), make([]int, len(audiences))
 	for i, a := range audiences {
-		for _, c := range classes {
-			switch could, can := passesAll(a.Reader, c.before), passesAll(a.Reader, c.after); {
-			case could == can || a.SeesAll:
-			case can:
-				gained[i] += c.documents
-			default:
-				lost[i] += c.documents
-			}
+		if !a.SeesAll {
+			gained[i], lost[i] = countChanges(a.Reader, v.classes)
 		}
 	}
 
 	broader := broaderAudiences(audiences)
 	return summarize(audiences, broader, gained), summarize(audiences, broader, lost)
+}
+
+func countChanges(r *Reader, classes []*class) (gained, lost int) {
+	for _, c := range classes {
+		switch could, can := passesAll(r, c.before), passesAll(r, c.after); {
+		case can && !could:
+			gained += c.documents
+		case could && !can:
+			lost += c.documents
+		}
+	}
+	return gained, lost
 }
 
 // broaderAudiences returns for each audience the positions of those that contain it. The first is everyone.

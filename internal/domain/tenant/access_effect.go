@@ -41,8 +41,11 @@ func Audiences(t *Tenant, workspace, base string, principals []string, now time.
 		a := describe(p)
 		if id, isGroup := strings.CutPrefix(p, kb.GroupPrefix); isGroup {
 			_, isListed := t.groups.members[id]
-			a.HasMembers = t.CountMembers(id) > 0 || census.stated[p]
-			a.IsKnown = isListed || a.HasMembers || len(t.Bindings(p)) > 0 || len(t.groups.groupsOf[p]) > 0
+			a.HasMembers = t.CountMembers(id) > 0 || census.confirmed[p]
+			a.FromAccounts = census.stated[p]
+			a.IsKnown = isListed || a.FromAccounts || len(t.Bindings(p)) > 0 || len(t.groups.groupsOf[p]) > 0
+		} else if m, isMember := t.SSO().MemberNamedBy(principal.Unqualified(p)); isMember {
+			_, a.FromAccounts = t.SSO().Confirmed(m, now)
 		}
 		all = append(all, a)
 	}
@@ -78,11 +81,12 @@ type census struct {
 	groups     []string            // sorted
 	groupsOf   map[string][]string // by user or key; nil if there are too few groups to combine
 	stated     map[string]bool     // the groups that accounts have
+	confirmed  map[string]bool     // those of accounts for which the provider still vouches
 	isComplete bool
 }
 
 func newCensus(t *Tenant, groups []string, now time.Time) *census {
-	c := &census{groups: groups, stated: make(map[string]bool), isComplete: true}
+	c := &census{groups: groups, stated: make(map[string]bool), confirmed: make(map[string]bool), isComplete: true}
 	if len(groups) > 1 {
 		c.groupsOf = make(map[string][]string)
 		c.addDirectory(&t.groups)
@@ -118,6 +122,12 @@ func (c *census) addDirectory(d *directory) {
 func (c *census) addAccounts(t *Tenant, now time.Time) {
 	around := make(map[string][]string) // by the id of an account's group: those of the census that contain it
 	for _, m := range t.members.list {
+		for _, account := range m.Identities {
+			for _, id := range account.Groups {
+				c.stated[kb.GroupPrefix+id] = true
+			}
+		}
+
 		account, isConfirmed := t.SSO().Confirmed(m, now)
 		if !isConfirmed || m.Deactivated {
 			continue
@@ -127,7 +137,7 @@ func (c *census) addAccounts(t *Tenant, now time.Time) {
 		for _, id := range account.Groups {
 			if _, isKnown := around[id]; !isKnown {
 				reader, _ := t.Expand([]string{kb.GroupPrefix + id})
-				around[id], c.stated[kb.GroupPrefix+id] = c.among(reader.Principals), true
+				around[id], c.confirmed[kb.GroupPrefix+id] = c.among(reader.Principals), true
 			}
 			if c.groupsOf != nil {
 				c.groupsOf[user] = append(c.groupsOf[user], around[id]...)

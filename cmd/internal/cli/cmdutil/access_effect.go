@@ -65,7 +65,10 @@ func newAccessPreview(base string, rule *granaryv1.AccessRule, edit *granaryv1.A
 }
 
 // PreviewAccess asks for the effect of a change, and prints the warnings that it would give.
-func (s *Session) PreviewAccess(ctx context.Context, req *accessPreview) (*granaryv1.PreviewAccessChangeResponse, error) {
+func (s *Session) PreviewAccess(
+	ctx context.Context,
+	req *accessPreview,
+) (*granaryv1.PreviewAccessChangeResponse, error) {
 	res, err := Call(ctx, s, s.Rules.PreviewAccessChange, req)
 	if connect.CodeOf(err) == connect.CodeUnimplemented || ReasonOf(err) == apierror.ReasonUpgradeUnfinished {
 		return nil, errNoAccessPreview

@@ -331,7 +331,11 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 			if edit == nil && !slices.Contains(paths, "access") {
 				return cmdutil.Usagef("--dry-run previews only a change of the access rule")
 			}
-			return s.ShowAccessPreview(ctx, out, cmdutil.ConnectorPreview(args[0], site.GetName(), site.GetAccess(), edit))
+			return s.ShowAccessPreview(
+				ctx,
+				out,
+				cmdutil.ConnectorPreview(args[0], site.GetName(), site.GetAccess(), edit),
+			)
 		}
 
 		res, err := cmdutil.Call(ctx, s, s.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{

@@ -25,6 +25,7 @@ async function createRestrictedFolder(page: Page): Promise<void> {
 
   await button(page, "Restrict folder").click();
   await shareWith(page, "hr");
+  await page.getByLabel("Files keep these readers").uncheck(); // so that a move would widen access
   await confirm(page, "Save");
   await expect(page.getByText("Readers: group:hr")).toBeVisible();
 }

@@ -182,3 +182,30 @@ test("M11, INV17: an editor types an address, and sees no members or groups", as
   await confirm(page, "Save");
   expect([await readBy(admin, ann), await readBy(admin, amy)].map((all) => all.length)).toEqual([4, 4]);
 });
+
+test("M11: blocking one person leaves a document open to the others", async ({ page, open, admin }) => {
+  await createCompany(admin);
+  await open(`${documents}/leave.md?dialog=access`);
+  await page.getByRole("combobox", { name: "Add people or groups" }).fill(bob);
+  await expect(async () => {
+    await page.getByRole("combobox", { name: "Add people or groups" }).press("Enter");
+    await expect(reader(page, bob)).toBeVisible({ timeout: 500 });
+  }).toPass();
+
+  await page.getByLabel(`Access of ${bob}`).selectOption("Blocked");
+  await expect(effect(page).getByRole("listitem")).toHaveText([`Loses 1 document${bob}`]);
+  await confirm(page, "Save");
+  expect([await readBy(admin, bob), await readBy(admin, carl)].map((all) => all.length)).toEqual([3, 4]);
+});
+
+test("M11: the change of a named rule is previewed too", async ({ page, open, admin }) => {
+  await createCompany(admin);
+  await admin.call("AccessRuleService/SetAccessRule", { knowledgeBase: "handbook", rule: { id: "staff", ...onlyHR } });
+  await setFolder(admin, { access: { id: "staff" } });
+
+  await open("/kbs/handbook/settings?dialog=rule&about=staff");
+  await page.getByLabel("Allow").fill("group:hr, group:sales, group:slaes");
+  await expect(effect(page)).toContainText("Gains 3 documentsThe group sales");
+  await expect(page.getByRole("dialog")).toContainText("Nobody is known to be in the group slaes");
+  await checkAppearance(page, "sharing-named-rule");
+});

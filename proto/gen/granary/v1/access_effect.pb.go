@@ -43,8 +43,8 @@ type AccessEffect struct {
 	// The groups in the rule that neither the directory, a member's account nor a role binding has.
 	// They are misspelled, or only tokens state them. Set only for admins of the tenant.
 	UnknownGroups []string `protobuf:"bytes,8,rep,name=unknown_groups,json=unknownGroups,proto3" json:"unknown_groups,omitempty"`
-	// The caller is no admin, so gains and losses follow from the rule's own lists, without the
-	// members of groups. They name only principals from the request.
+	// The caller is no admin, so gains and losses say who may be affected, by the lists that change and
+	// without the members of groups. They name only principals from the request.
 	ListsOnly bool `protobuf:"varint,9,opt,name=lists_only,json=listsOnly,proto3" json:"lists_only,omitempty"`
 	// There are too many readers or different rules, so gains, losses or exclusions may be missing.
 	Partial       bool `protobuf:"varint,10,opt,name=partial,proto3" json:"partial,omitempty"`
@@ -283,7 +283,9 @@ type AccessExclusion struct {
 	// It depends on a group whose members are not known, so a token that states the group may pass.
 	Uncertain bool `protobuf:"varint,3,opt,name=uncertain,proto3" json:"uncertain,omitempty"`
 	// The exclusion and its remedy, in sentences.
-	Explanation   string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	Explanation string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	// That rule's deny list has the principal, or one of its groups. Set only for admins.
+	Denied        bool `protobuf:"varint,5,opt,name=denied,proto3" json:"denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +346,13 @@ func (x *AccessExclusion) GetExplanation() string {
 		return x.Explanation
 	}
 	return ""
+}
+
+func (x *AccessExclusion) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
 }
 
 // The documents that a public key gains or loses. Such a key passes no rule.
@@ -448,12 +457,13 @@ const file_granary_v1_access_effect_proto_rawDesc = "" +
 	"\x0edocument_count\x18\x02 \x01(\x03R\rdocumentCount\x128\n" +
 	"\n" +
 	"exceptions\x18\x03 \x03(\v2\x18.granary.v1.ReaderEffectR\n" +
-	"exceptions\"\x87\x01\n" +
+	"exceptions\"\x9f\x01\n" +
 	"\x0fAccessExclusion\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x1c\n" +
 	"\tuncertain\x18\x03 \x01(\bR\tuncertain\x12 \n" +
-	"\vexplanation\x18\x04 \x01(\tR\vexplanation\"\x8a\x01\n" +
+	"\vexplanation\x18\x04 \x01(\tR\vexplanation\x12\x16\n" +
+	"\x06denied\x18\x05 \x01(\bR\x06denied\"\x8a\x01\n" +
 	"\x0fPublicKeyEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12!\n" +

@@ -28,8 +28,8 @@ class AccessEffect(Message):
     # The groups in the rule that neither the directory, a member's account nor a role binding has.
     # They are misspelled, or only tokens state them. Set only for admins of the tenant.
     unknown_groups: list[str] = []
-    # The caller is no admin, so gains and losses follow from the rule's own lists, without the
-    # members of groups. They name only principals from the request.
+    # The caller is no admin, so gains and losses say who may be affected, by the lists that change and
+    # without the members of groups. They name only principals from the request.
     lists_only: bool = False
     # There are too many readers or different rules, so gains, losses or exclusions may be missing.
     partial: bool = False
@@ -68,6 +68,8 @@ class AccessExclusion(Message):
     uncertain: bool = False
     # The exclusion and its remedy, in sentences.
     explanation: str = ""
+    # That rule's deny list has the principal, or one of its groups. Set only for admins.
+    denied: bool = False
 
 
 class PublicKeyEffect(Message):

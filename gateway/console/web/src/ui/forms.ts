@@ -19,6 +19,11 @@ export function useDialog(): DialogState {
   };
 }
 
+/** Returns the present values of the form that a field belongs to. */
+export function formDataOf(field: EventTarget): FormData {
+  return new FormData((field as HTMLInputElement).form ?? undefined);
+}
+
 /** Returns the trimmed value of a form field. */
 export function fieldValue(form: FormData, name: string): string {
   return String(form.get(name) ?? "").trim();

@@ -1083,7 +1083,9 @@ type Audience struct {
 	// Of a group: the tenant has heard of it.
 	Known bool `protobuf:"varint,4,opt,name=known,proto3" json:"known,omitempty"`
 	// Of a group: the tenant knows some of its members.
-	HasMembers    bool `protobuf:"varint,5,opt,name=has_members,json=hasMembers,proto3" json:"has_members,omitempty"`
+	HasMembers bool `protobuf:"varint,5,opt,name=has_members,json=hasMembers,proto3" json:"has_members,omitempty"`
+	// A member's account at an identity provider states the group, or the user has such an account.
+	FromAccounts  bool `protobuf:"varint,6,opt,name=from_accounts,json=fromAccounts,proto3" json:"from_accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,6 +1151,13 @@ func (x *Audience) GetKnown() bool {
 func (x *Audience) GetHasMembers() bool {
 	if x != nil {
 		return x.HasMembers
+	}
+	return false
+}
+
+func (x *Audience) GetFromAccounts() bool {
+	if x != nil {
+		return x.FromAccounts
 	}
 	return false
 }
@@ -14537,7 +14546,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\taudiences\x18\x01 \x03(\v2\x19.granary.node.v1.AudienceR\taudiences\x12@\n" +
 	"\vpublic_keys\x18\x02 \x03(\v2\x1f.granary.node.v1.PublicAudienceR\n" +
 	"publicKeys\x12\x18\n" +
-	"\apartial\x18\x03 \x01(\bR\apartial\"\xad\x01\n" +
+	"\apartial\x18\x03 \x01(\bR\apartial\"\xd2\x01\n" +
 	"\bAudience\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\tR\n" +
@@ -14546,7 +14555,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bsees_all\x18\x03 \x01(\bR\aseesAll\x12\x14\n" +
 	"\x05known\x18\x04 \x01(\bR\x05known\x12\x1f\n" +
 	"\vhas_members\x18\x05 \x01(\bR\n" +
-	"hasMembers\"[\n" +
+	"hasMembers\x12#\n" +
+	"\rfrom_accounts\x18\x06 \x01(\bR\ffromAccounts\"[\n" +
 	"\x0ePublicAudience\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x16\n" +

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/access_effect.proto.
  */
 export const file_granary_v1_access_effect: GenFile = /*@__PURE__*/
-  fileDesc("Ch5ncmFuYXJ5L3YxL2FjY2Vzc19lZmZlY3QucHJvdG8SCmdyYW5hcnkudjEi2gIKDEFjY2Vzc0VmZmVjdBIWCg5kb2N1bWVudF9jb3VudBgBIAEoAxIpCgdmb2xkZXJzGAIgAygLMhguZ3JhbmFyeS52MS5Gb2xkZXJFZmZlY3QSFAoMZm9sZGVyX2NvdW50GAMgASgDEicKBWdhaW5zGAQgAygLMhguZ3JhbmFyeS52MS5SZWFkZXJFZmZlY3QSKAoGbG9zc2VzGAUgAygLMhguZ3JhbmFyeS52MS5SZWFkZXJFZmZlY3QSLwoKZXhjbHVzaW9ucxgGIAMoCzIbLmdyYW5hcnkudjEuQWNjZXNzRXhjbHVzaW9uEjAKC3B1YmxpY19rZXlzGAcgAygLMhsuZ3JhbmFyeS52MS5QdWJsaWNLZXlFZmZlY3QSFgoOdW5rbm93bl9ncm91cHMYCCADKAkSEgoKbGlzdHNfb25seRgJIAEoCBIPCgdwYXJ0aWFsGAogASgIIjYKDEZvbGRlckVmZmVjdBIOCgZmb2xkZXIYASABKAkSFgoOZG9jdW1lbnRfY291bnQYAiABKAMiaAoMUmVhZGVyRWZmZWN0EhIKCnByaW5jaXBhbHMYASADKAkSFgoOZG9jdW1lbnRfY291bnQYAiABKAMSLAoKZXhjZXB0aW9ucxgDIAMoCzIYLmdyYW5hcnkudjEuUmVhZGVyRWZmZWN0IlwKD0FjY2Vzc0V4Y2x1c2lvbhIRCglwcmluY2lwYWwYASABKAkSDgoGZm9sZGVyGAIgASgJEhEKCXVuY2VydGFpbhgDIAEoCBITCgtleHBsYW5hdGlvbhgEIAEoCSJfCg9QdWJsaWNLZXlFZmZlY3QSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSFAoMZ2FpbmVkX2NvdW50GAMgASgDEhIKCmxvc3RfY291bnQYBCABKANCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw");
+  fileDesc("Ch5ncmFuYXJ5L3YxL2FjY2Vzc19lZmZlY3QucHJvdG8SCmdyYW5hcnkudjEi2gIKDEFjY2Vzc0VmZmVjdBIWCg5kb2N1bWVudF9jb3VudBgBIAEoAxIpCgdmb2xkZXJzGAIgAygLMhguZ3JhbmFyeS52MS5Gb2xkZXJFZmZlY3QSFAoMZm9sZGVyX2NvdW50GAMgASgDEicKBWdhaW5zGAQgAygLMhguZ3JhbmFyeS52MS5SZWFkZXJFZmZlY3QSKAoGbG9zc2VzGAUgAygLMhguZ3JhbmFyeS52MS5SZWFkZXJFZmZlY3QSLwoKZXhjbHVzaW9ucxgGIAMoCzIbLmdyYW5hcnkudjEuQWNjZXNzRXhjbHVzaW9uEjAKC3B1YmxpY19rZXlzGAcgAygLMhsuZ3JhbmFyeS52MS5QdWJsaWNLZXlFZmZlY3QSFgoOdW5rbm93bl9ncm91cHMYCCADKAkSEgoKbGlzdHNfb25seRgJIAEoCBIPCgdwYXJ0aWFsGAogASgIIjYKDEZvbGRlckVmZmVjdBIOCgZmb2xkZXIYASABKAkSFgoOZG9jdW1lbnRfY291bnQYAiABKAMiaAoMUmVhZGVyRWZmZWN0EhIKCnByaW5jaXBhbHMYASADKAkSFgoOZG9jdW1lbnRfY291bnQYAiABKAMSLAoKZXhjZXB0aW9ucxgDIAMoCzIYLmdyYW5hcnkudjEuUmVhZGVyRWZmZWN0ImwKD0FjY2Vzc0V4Y2x1c2lvbhIRCglwcmluY2lwYWwYASABKAkSDgoGZm9sZGVyGAIgASgJEhEKCXVuY2VydGFpbhgDIAEoCBITCgtleHBsYW5hdGlvbhgEIAEoCRIOCgZkZW5pZWQYBSABKAgiXwoPUHVibGljS2V5RWZmZWN0EgwKBG5hbWUYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEhQKDGdhaW5lZF9jb3VudBgDIAEoAxISCgpsb3N0X2NvdW50GAQgASgDQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM");
 
 /**
  * What a change of an access rule does to the documents that exist, and that the caller may see.
@@ -78,8 +78,8 @@ export type AccessEffect = Message<"granary.v1.AccessEffect"> & {
   unknownGroups: string[];
 
   /**
-   * The caller is no admin, so gains and losses follow from the rule's own lists, without the
-   * members of groups. They name only principals from the request.
+   * The caller is no admin, so gains and losses say who may be affected, by the lists that change and
+   * without the members of groups. They name only principals from the request.
    *
    * @generated from field: bool lists_only = 9;
    */
@@ -198,6 +198,13 @@ export type AccessExclusion = Message<"granary.v1.AccessExclusion"> & {
    * @generated from field: string explanation = 4;
    */
   explanation: string;
+
+  /**
+   * That rule's deny list has the principal, or one of its groups. Set only for admins.
+   *
+   * @generated from field: bool denied = 5;
+   */
+  denied: boolean;
 };
 
 /**

@@ -10,6 +10,8 @@ import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
 import { RuleEditFields, ruleEditIn } from "../../ui/RuleEditFields";
 import { describeAllow, ListFields, ruleIn } from "../../ui/RuleFields";
+import type { Change } from "../sharing/draft";
+import { NamedRuleEffect } from "../sharing/NamedRuleEffect";
 
 const { listAccessRules, setAccessRule, deleteAccessRule } = AccessRuleService.method;
 
@@ -68,7 +70,9 @@ export function Rules({ kb }: { kb: string }): ReactNode {
           outdates={listAccessRules}
           request={(form) => ({ knowledgeBase: kb, rule: { id: about }, edit: ruleEditIn(form) })}
         >
-          <RuleEditFields />
+          <NamedRuleEffect kb={kb} id={about} changeIn={editIn}>
+            <RuleEditFields />
+          </NamedRuleEffect>
         </CallDialog>
       )}
       {dialog === "delete" && (
@@ -109,7 +113,23 @@ function EditRule({ kb, rule }: { kb: string; rule?: AccessRule }): ReactNode {
           data-autofocus
         />
       )}
-      <ListFields rule={rule} autofocus={rule && true} />
+      {rule ? (
+        <NamedRuleEffect kb={kb} id={rule.id} changeIn={replacementIn}>
+          <ListFields rule={rule} autofocus />
+        </NamedRuleEffect>
+      ) : (
+        <ListFields />
+      )}
     </CallDialog>
   );
+}
+
+function editIn(form: FormData): Change | undefined {
+  const edit = ruleEditIn(form);
+  return Object.values(edit).flat().length > 0 ? { case: "accessEdit", value: edit } : undefined;
+}
+
+function replacementIn(form: FormData): Change | undefined {
+  const rule = ruleIn(form);
+  return rule?.allow.length ? { case: "access", value: rule } : undefined;
 }

@@ -24,11 +24,13 @@ interface Props {
   document?: Document;
   /** The rules that the document would leave behind or have, which its present readers pass. */
   rules: Rule[];
+  /** The exclusions are those of an earlier draft. */
+  isStale: boolean;
   onMoved(): void;
 }
 
 /** Points out those whom the rule allows in vain, and offers the ways to admit them. */
-export function Exclusions({ kb, exclusions, isAdmin, document, rules, onMoved }: Props): ReactNode {
+export function Exclusions({ kb, exclusions, isAdmin, document, rules, isStale, onMoved }: Props): ReactNode {
   const certain = exclusions.filter(({ uncertain }) => !uncertain);
   const shown = certain.length > 0 ? certain : exclusions;
   const folder = shown[0]?.folder ?? "";
@@ -38,7 +40,10 @@ export function Exclusions({ kb, exclusions, isAdmin, document, rules, onMoved }
   const above = folder ? describeFolder(folder) : "a source of this answer";
   const title =
     certain.length > 0 ? `${capitalized(who)} cannot read it` : `${capitalized(who)} may be unable to read it`;
-  const canLeave = folder !== "" && folder !== topLevel;
+
+  // The moved file would keep the deny lists, which may have a guest's group.
+  const isDenied = exclusions.some(({ denied }) => denied);
+  const canLeave = !isDenied && exclusions.every(({ folder }) => folder !== "" && folder !== topLevel);
   const isMovable = isAdmin && canLeave && document && isUploadedFile(document);
 
   // One call moves the file and sets its rule, so that it is never open.
@@ -65,7 +70,9 @@ export function Exclusions({ kb, exclusions, isAdmin, document, rules, onMoved }
       <Stack gap="xs">
         <Text size="sm">
           Readers must also pass the rule of {above}
-          {certain.length > 0 ? ", which excludes them." : ". That depends on the members of groups."}
+          {certain.length > 0
+            ? `, which ${isDenied ? "blocks" : "does not include"} them.`
+            : ". That depends on the members of groups."}
           {!isAdmin && " An admin can change that rule."}
           {isMovable &&
             " To share only this file, move it to the top level. Its present readers keep it, and nobody else gets it."}
@@ -78,7 +85,7 @@ export function Exclusions({ kb, exclusions, isAdmin, document, rules, onMoved }
         {isAdmin && folder !== "" && (
           <Group gap="xs">
             {isMovable && (
-              <Button size="xs" loading={move.isPending} onClick={() => move.mutate(document)}>
+              <Button size="xs" disabled={isStale} loading={move.isPending} onClick={() => move.mutate(document)}>
                 Move the file and share it
               </Button>
             )}

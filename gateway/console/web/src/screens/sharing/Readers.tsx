@@ -100,18 +100,19 @@ function Others({ draft, onChange, inherits }: Omit<Props, "effect">): ReactNode
   }
 
   const open = isOpen(draft);
-  const others = inherits ? "Those whom the inherited rules admit" : "Everyone who can view the knowledge base";
+  const all = inherits ? "Inherited readers" : "Everyone";
+  const others = inherits ? "Those whom the rules below admit" : "Anyone with a role in the knowledge base";
   return (
     <Row
-      avatar={<Avatar picture={open ? "open" : "locked"} />}
-      name={entriesOf(draft).length > 0 ? "Everyone else" : "Everyone"}
+      avatar={<Avatar picture={open && !inherits ? "open" : "locked"} />}
+      name={entriesOf(draft).length > 0 && !(open && inherits) ? "Everyone else" : all}
       about={open ? others : "Admins can always read everything"}
     >
       <NativeSelect
         size="xs"
         aria-label="Access of everyone else"
         data={[
-          { value: "open", label: inherits ? "As inherited" : "Can read" },
+          { value: "open", label: "Can read" },
           { value: "closed", label: "No access" },
         ]}
         value={open ? "open" : "closed"}
@@ -127,7 +128,7 @@ export function InheritedRules({ kb, rules }: { kb: string; rules: Inherited[] }
   return (
     rules.length > 0 && (
       <section aria-labelledby="sharing-inherited">
-        <Heading id="sharing-inherited">Inherited: readers must also be</Heading>
+        <Heading id="sharing-inherited">Inherited rules, which every reader must pass too</Heading>
         <ul className="sharing-rows">
           {rules.map(({ folder, access }) => (
             <Row

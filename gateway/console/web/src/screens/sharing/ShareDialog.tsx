@@ -6,11 +6,11 @@ import { type ReactNode, useState } from "react";
 import { useCaller } from "../../api/caller";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
-import { useDialog } from "../../ui/forms";
+import { formDataOf, useDialog } from "../../ui/forms";
 import { isNamedRule, type Rule, RuleFields, ruleIn } from "../../ui/RuleFields";
 import { topLevel } from "../documents/folders/paths";
 import { CheckPerson } from "./CheckPerson";
-import { type Change, changeOf, type Draft, draftOf, isOpen, withEntry } from "./draft";
+import { type Change, changeOf, type Draft, draftOf, isOpen, withEntry, withImplied } from "./draft";
 import { Effect, usePreview } from "./Effect";
 import { Exclusions } from "./Exclusions";
 import { listOf } from "./names";
@@ -50,7 +50,7 @@ export function ShareDialog(props: Sharing): ReactNode {
   const self = useSelf();
   function choose(next: Draft): void {
     const wouldLockOut = !isAdmin && self && !next.blindEdits && isOpen(draft) && !isOpen(next);
-    setDraft(wouldLockOut ? withEntry(next, self, "addAllow") : next);
+    setDraft(wouldLockOut ? withImplied(next, self) : next);
     setAdvancedKey(advancedKey + 1);
   }
 
@@ -118,6 +118,7 @@ export function ShareDialog(props: Sharing): ReactNode {
           isAdmin={isAdmin}
           document={document}
           rules={[...leftBehind, ...ownRuleAfterMove(draft, stored)]}
+          isStale={preview.isStale}
           onMoved={finish}
         />
       )}
@@ -141,7 +142,10 @@ export function ShareDialog(props: Sharing): ReactNode {
             <CheckPerson kb={kb} subject={document ?? folder?.path ?? topLevel} />
           </details>
         )}
-        <details className="sharing-more" onChange={({ target }) => setDraft(typedDraft(target))}>
+        <details
+          className="sharing-more"
+          onChange={({ target }) => setDraft({ rule: ruleIn(formDataOf(target)), isTyped: true })}
+        >
           <summary>Advanced</summary>
           <Text size="sm">What you type here replaces the whole rule. Leave all fields empty to remove it.</Text>
           <RuleFields
@@ -154,10 +158,6 @@ export function ShareDialog(props: Sharing): ReactNode {
       </div>
     </Dialog>
   );
-}
-
-function typedDraft(field: EventTarget): Draft {
-  return { rule: ruleIn(new FormData((field as HTMLInputElement).form ?? undefined)), isTyped: true };
 }
 
 /** Returns a stored rule as a request states it: by its name, or by its lists. */

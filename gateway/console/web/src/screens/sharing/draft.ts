@@ -22,6 +22,11 @@ export interface Draft {
   blindEdits?: Entry[];
   /** The rule was typed under Advanced, so it replaces the stored one as it is. */
   isTyped?: boolean;
+  /**
+   * Set if the rule excludes everyone else only because the user has named a reader. It has the readers that were added
+   * along with that one.
+   */
+  implied?: string[];
 }
 
 export type Change = NonNullable<MessageInitShape<typeof PreviewAccessChangeRequestSchema>["change"]>;
@@ -74,9 +79,20 @@ export function withEntry(draft: Draft, principal: string, choice?: Choice): Dra
   const denied = without(draft.rule?.deny ?? [], [principal]);
   if (choice === "addAllow") {
     // To name a reader means something only if not everyone is one.
-    return withLists(draft, [...without(allowed, [everyone]), principal], denied);
+    const implied = isOpen(draft) ? [] : draft.implied;
+    return { ...withLists(draft, [...without(allowed, [everyone]), principal], denied), implied };
   }
-  return withLists(draft, allowed, choice ? [...denied, principal] : denied);
+
+  // Somebody who was added only to be blocked, or by mistake, must not leave a rule that admits nobody.
+  const { implied } = draft;
+  const deny = choice ? [...denied, principal] : denied;
+  const reopens = implied && without(allowed, implied).length === 0;
+  return reopens ? withLists(draft, [everyone], deny) : { ...withLists(draft, allowed, deny), implied };
+}
+
+/** Adds a reader whom the user has not chosen. */
+export function withImplied(draft: Draft, principal: string): Draft {
+  return { ...withEntry(draft, principal, "addAllow"), implied: draft.implied && [...draft.implied, principal] };
 }
 
 /**
