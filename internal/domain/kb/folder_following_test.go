@@ -235,15 +235,16 @@ func TestAMovedArchiveAndItsMembersKeepTheRule_M10_M7(t *testing.T) {
 // BenchmarkAnnounceTree measures how long one announcement occupies the mailbox, among 100,000 documents.
 func BenchmarkAnnounceTree(b *testing.B) {
 	f := newRuleFixture(new(testing.T))
+	for i := range 500 {
+		f.restrictFolder(fmt.Sprint("/a/", i*20), f.only("user:ada"))
+	}
+
 	var a Announcement
 	for i := range 100_000 {
 		f.addFiles(fmt.Sprint("/a/", i/10, "/", i))
 		if i < 1000 {
 			a.Files = append(a.Files, announcedFile(fmt.Sprint("/b/", i/10, "/", i)))
 		}
-	}
-	for i := range 500 {
-		f.restrictFolder(fmt.Sprint("/a/", i*20), f.only("user:ada"))
 	}
 
 	for b.Loop() {
