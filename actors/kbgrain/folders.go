@@ -69,6 +69,7 @@ func decideSetFolderAccess(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 		KeepWhenMoved: r.KeepWhenMoved,
 		Unshare:       r.GetUnshare(),
 	}
+	request.IsCopy = r.GetCopied() && r.KeepWhenMoved == nil && g.cfg.Allows(kb.FeatureFollowingRules)
 	if r.GetKeepWhenMoved() && !g.cfg.Allows(kb.FeatureFollowingRules) { // the console asks for it by default
 		request.KeepWhenMoved = nil
 		d.warn("The rule cannot stay with moved documents until the upgrade is finished. Set it again then.")

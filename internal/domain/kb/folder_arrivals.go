@@ -9,9 +9,9 @@ import (
 // A client announces the files of a tree before it sends them, so that their folders have rules from the start. They
 // are compared only with the documents that the caller may see. Otherwise a guessed text would show itself to be right.
 
-// certainMatches is a number of identical files that no coincidence explains. A client that splits a large tree
-// into several announcements has at least as many in one of them.
-const certainMatches = 500
+// largeTree is the number of announced files from which a tree may have further ones in other announcements. A client
+// that splits a tree has at least as many in one of them.
+const largeTree = 500
 
 // Announcement lists files that are about to be added or moved.
 type Announcement struct {
@@ -154,15 +154,15 @@ func (a arrivals) judge(fl *follower, from, to string, files int) (FolderMove, b
 		}
 	}
 
+	// The files that seem to have stayed behind a large tree may be in its other announcements.
 	stayed := visible[from] - files
-	if files >= certainMatches {
-		stayed = 0
-	}
-	if files <= unmatched || files < stayed || files == 1 && stayed > 0 {
+	move.IsLarge = a.files[to] >= largeTree
+	hasEnough := files >= stayed && (files > 1 || stayed == 0) || move.IsLarge
+	if files <= unmatched || !hasEnough {
 		return move, false
 	}
 
 	// People publish drafts by moving or copying some of them, so another name needs four in five files.
-	move.IsWhole = move.IsCopy && (hasSameName || files >= 4*stayed)
+	move.IsWhole = move.IsCopy && (hasSameName || files >= 4*stayed || files >= largeTree)
 	return move, true
 }

@@ -163,7 +163,7 @@ func (fl *follower) carriedBy(move FolderMove) (carried []carriedRule) {
 	}
 
 	// If only a part of a tree moves, a subfolder to which no file comes has probably stayed.
-	isComplete := fl.isRun() || move.IsWhole && !IsInFolder(move.To, move.From)
+	isComplete := fl.isRun() || (move.IsWhole || move.IsLarge) && !IsInFolder(move.To, move.From)
 	for _, r := range fl.rulesInside(move.From) {
 		if to := move.To + r.place[len(move.From):]; isComplete || fl.arriving[to] > 0 {
 			add(r.FolderRule, to)
@@ -303,17 +303,44 @@ func (fl *follower) dropEmptyPaths() {
 	}
 }
 
-func (fl *follower) events() (events []Event) {
-	var rules []FolderRule
-	for _, path := range slices.Sorted(maps.Keys(fl.changed)) {
-		rules = append(rules, fl.policy.Folder(path))
-	}
-	if fl.canShare {
-		return []Event{&FolderRulesFollowed{Rules: rules}}
+func (fl *follower) events() []Event {
+	if !fl.canShare {
+		return fl.singleEvents()
 	}
 
-	for _, r := range rules {
-		events = append(events, new(FolderRuleSet(r)))
+	e := &FolderRulesFollowed{}
+	for _, path := range slices.Sorted(maps.Keys(fl.changed)) {
+		e.Rules = append(e.Rules, fl.policy.Folder(path))
+	}
+	return []Event{e}
+}
+
+// singleEvents returns an event for each changed path.
+func (fl *follower) singleEvents() (events []Event) {
+	for _, path := range slices.Sorted(maps.Keys(fl.changed)) {
+		events = append(events, new(FolderRuleSet(fl.policy.Folder(path))))
 	}
 	return events
+}
+
+// shareCopy returns the events for a rule that the CLI of release 0.8.0 copies to a moved folder. That request does not
+// name the old path, so the paths share the rule only if no other folder has an equal one.
+func (f *Folders) shareCopy(copied FolderRule) []Event {
+	var source FolderRule
+	for _, r := range f.access.Policy().folders {
+		if r.Access.ID != copied.Access.ID {
+			continue
+		}
+		if source.Access != nil && (r.Share == 0 || r.Share != source.Share) {
+			return []Event{new(FolderRuleSet(copied))}
+		}
+		source = r
+	}
+	if source.Access == nil {
+		return []Event{new(FolderRuleSet(copied))}
+	}
+
+	fl := f.newFollower(true)
+	fl.share(source, copied.Folder, false)
+	return fl.singleEvents()
 }

@@ -173,6 +173,41 @@ func TestPathsShareOneRuleUntilItIsRemovedOrUnshared_M10_INV12(t *testing.T) {
 	wantVisible(2)
 }
 
+func TestARuleFollowsALargeTreeThatIsAnnouncedInParts_M10(t *testing.T) {
+	f := newRuleFixture(t)
+	f.restrictFolder("/a/board", f.only("user:ada"))
+	f.restrictFolder("/a/hr", f.only("user:ada"))
+	f.addFiles("/a/1 /a/2 /a/x/3 /a/y/4 /a/z/5")
+
+	part := "/b/1 /b/2"
+	for i := range 998 {
+		part += fmt.Sprint(" /b/board/", i, ".md")
+	}
+	if _, err := f.announce("user:bob", part); err != nil || f.followedPaths() != "/b/board /b/hr" {
+		t.Errorf("the rules have followed to %q: %v", f.followedPaths(), err)
+	}
+}
+
+func TestARuleThatAnEarlierCLICopiesIsSharedIfItsSourceIsCertain_M10(t *testing.T) {
+	f := newRuleFixture(t)
+	ada := f.only("user:ada")
+	copyTo := func(folder string) FolderRule {
+		f.apply(f.Folders.SetRule(FolderRuleRequest{Folder: folder, Access: ada, IsCopy: true}))
+		return f.Access.Policy().Folder(folder)
+	}
+
+	f.apply(f.Folders.SetRule(FolderRuleRequest{Folder: "/a/hr", Access: ada, KeepWhenMoved: new(true)}))
+	copyTo("/b/hr")
+	if r := copyTo("/c/hr"); !r.KeepWhenMoved || len(f.Access.Policy().SharedWith(r)) != 2 {
+		t.Errorf("the copy is %+v", r)
+	}
+
+	f.restrictFolder("/board", ada)
+	if r := copyTo("/d/hr"); r.Share != 0 {
+		t.Errorf("the copy of one of two equal rules is %+v", r)
+	}
+}
+
 func TestAPathForEachBuildDoesNotUseUpTheRules_M10(t *testing.T) {
 	f := newRuleFixture(t)
 	f.addFiles("/0/x /0/hr/p")

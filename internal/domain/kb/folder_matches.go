@@ -19,6 +19,8 @@ type FolderMove struct {
 	IsWhole bool
 	// IsCopy means that the files may also stay where they are.
 	IsCopy bool
+	// IsLarge means that only a part of the files may have been announced so far.
+	IsLarge bool
 }
 
 // FilePath is where a file is.

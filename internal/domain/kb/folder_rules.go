@@ -144,6 +144,7 @@ type FolderRuleRequest struct {
 	Access        *AccessRule // nil removes the rule from this path
 	KeepWhenMoved *bool       // nil keeps the setting
 	Unshare       bool        // the other paths that share the rule stay as they are
+	IsCopy        bool        // see [Folders.shareCopy]
 }
 
 // SetRule decides to give a folder a rule. It returns no events if nothing changes.
@@ -183,6 +184,9 @@ func (f *Folders) SetRule(r FolderRuleRequest) ([]Event, error) {
 		if err := f.checkNoTenantFiles(r.Folder); err != nil {
 			return nil, err
 		}
+	}
+	if r.IsCopy && old.Access == nil {
+		return f.shareCopy(now), nil
 	}
 	return []Event{e}, nil
 }
