@@ -37,7 +37,8 @@ func (u *folderUpload) announce(ctx context.Context) error {
 		}
 
 		err := bodylimit.Split(files, send)
-		if connect.CodeOf(err) == connect.CodeUnimplemented || Reason(err) == "UPGRADE_UNFINISHED" { // an earlier release
+		if connect.CodeOf(err) == connect.CodeUnimplemented ||
+			Reason(err) == "UPGRADE_UNFINISHED" { // an earlier release
 			return nil
 		}
 		if err != nil || !hasRules {

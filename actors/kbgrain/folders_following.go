@@ -25,7 +25,11 @@ func decideFollowFolders(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, err
 		out.Followed = append(out.Followed, followed)
 		if move.IsCopy && copies < wire.MaxNamed {
 			copies++
-			d.warn("The folder %q gets the rule of %q, because it arrives with copies of the same files.", move.To, move.From)
+			d.warn(
+				"The folder %q gets the rule of %q, because it arrives with copies of the same files.",
+				move.To,
+				move.From,
+			)
 		}
 	}
 	for _, move := range following.Conflicts[:min(len(following.Conflicts), wire.MaxNamed)] {

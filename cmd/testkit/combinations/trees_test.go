@@ -23,12 +23,12 @@ import (
 type tree struct {
 	*testEnv
 	root    string
-	roots   int               // that it has had
-	hr      string            // the present name of the restricted folder
-	rules   map[string]*rule  // of "hr" and its subfolder "pay"
-	files   map[string]*treeFile  // by marker
-	kept    map[string]policy // by document: the rules that it has kept when it was moved
-	hrPaths []string          // all that the folder has had
+	roots   int                  // that it has had
+	hr      string               // the present name of the restricted folder
+	rules   map[string]*rule     // of "hr" and its subfolder "pay"
+	files   map[string]*treeFile // by marker
+	kept    map[string]policy    // by document: the rules that it has kept when it was moved
+	hrPaths []string             // all that the folder has had
 }
 
 // treeFile is a file in one of the subfolders "open", "hr" and "pay".

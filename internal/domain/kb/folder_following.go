@@ -290,7 +290,8 @@ func (fl *follower) dropEmptyPaths() {
 
 	covered, empty := fl.census().coveredBy(fl.before), make(map[int64][]FolderRule)
 	for _, r := range fl.before.folders {
-		if r.Share != 0 && hasFollowed[r.Share] && r.Followed > 0 && len(covered[r.Folder]) == 0 && !fl.changed[r.Folder] {
+		if r.Share != 0 && hasFollowed[r.Share] && r.Followed > 0 && len(covered[r.Folder]) == 0 &&
+			!fl.changed[r.Folder] {
 			empty[r.Share] = append(empty[r.Share], r)
 		}
 	}

@@ -57,7 +57,10 @@ func (f ruleFixture) announce(user, files string, vacated ...string) (following 
 }
 
 func (f ruleFixture) followedPaths() string {
-	rules := slices.DeleteFunc(slices.Clone(f.Access.Policy().folders), func(r FolderRule) bool { return r.Followed == 0 })
+	rules := slices.DeleteFunc(
+		slices.Clone(f.Access.Policy().folders),
+		func(r FolderRule) bool { return r.Followed == 0 },
+	)
 	return strings.Join(FolderPaths(rules), " ")
 }
 
@@ -131,7 +134,10 @@ func TestAnEditorsTreeRestrictsAndWidensNothingElse_M10_M7(t *testing.T) {
 	for user, want := range map[string][]string{"user:ada": nil, "": {"/c/hr"}} {
 		f.apply(f.Folders.SetRule(FolderRuleRequest{Folder: "/a/hr", Access: f.only("user:ada"), Unshare: true}))
 		_, err = f.announce(user, "/c/hr/p /c/hr/q")
-		if got := f.Access.Policy().SharedWith(f.Access.Policy().Folder("/a/hr")); err != nil || !slices.Equal(got, want) {
+		if got := f.Access.Policy().SharedWith(
+			f.Access.Policy().Folder("/a/hr"),
+		); err != nil ||
+			!slices.Equal(got, want) {
 			t.Errorf("after %q, the rule is shared with %v: %v", user, got, err)
 		}
 	}
@@ -153,7 +159,8 @@ func TestPathsShareOneRuleUntilItIsRemovedOrUnshared_M10_INV12(t *testing.T) {
 		t.Helper()
 		data, err := f.Freeze()()
 		restored, restoreErr := Restore("plans", data)
-		if err != nil || restoreErr != nil || !reflect.DeepEqual(restored.Access.Policy().folders, f.Access.Policy().folders) {
+		if err != nil || restoreErr != nil ||
+			!reflect.DeepEqual(restored.Access.Policy().folders, f.Access.Policy().folders) {
 			t.Fatalf("the snapshot has other rules: %v, %v", err, restoreErr)
 		}
 		f.Access.As(new(NewReader([]string{"user:eve"})), func() {
@@ -223,7 +230,8 @@ func TestAPathForEachBuildDoesNotUseUpTheRules_M10(t *testing.T) {
 	}
 
 	policy := f.Access.Policy()
-	if policy.FolderRule("/0/hr") == nil || policy.FolderRule("/2000/hr") == nil || len(policy.folders) > maxEmptyPaths+2 {
+	if policy.FolderRule("/0/hr") == nil || policy.FolderRule("/2000/hr") == nil ||
+		len(policy.folders) > maxEmptyPaths+2 {
 		t.Errorf("the rules are on %v", FolderPaths(policy.folders))
 	}
 }

@@ -158,7 +158,10 @@ func (f *Folders) seesRestricted(s *siblings, n int) bool {
 // resemblesRestrictedFolder reports whether a new uploaded folder may be a restricted one that was dropped with or
 // without its parent: the path of one is the end of the other's.
 func (f *Folders) resemblesRestrictedFolder(folder string) bool {
-	if s := f.siblingsIn(folder); !f.access.hasFolderRules() || !isRelativeFolder(folder) || s != nil && s.byRule[nil] > 0 {
+	if s := f.siblingsIn(
+		folder,
+	); !f.access.hasFolderRules() || !isRelativeFolder(folder) ||
+		s != nil && s.byRule[nil] > 0 {
 		return false
 	}
 

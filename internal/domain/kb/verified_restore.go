@@ -49,7 +49,8 @@ func (va *VerifiedAnswers) HideLostSources(newer *KB) (events []*DocumentAccessC
 
 		for answer := range va.bySource[id] {
 			d := newer.Document(answer)
-			if d == nil || d.Verification == nil || !slices.Contains(d.Verification.Sources, VerifiedSource{ID: id, Deleted: true}) {
+			if d == nil || d.Verification == nil ||
+				!slices.Contains(d.Verification.Sources, VerifiedSource{ID: id, Deleted: true}) {
 				events = append(events, &DocumentAccessChanged{ID: id, Access: nobodyRule()})
 				break
 			}

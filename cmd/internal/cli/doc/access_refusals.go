@@ -31,7 +31,8 @@ func (ad *adder) withoutEarlierCopies(missing []*granaryv1.Document) []*granaryv
 	}
 
 	return slices.DeleteFunc(slices.Clone(missing), func(d *granaryv1.Document) bool {
-		isCopy := names[path.Base(d.GetOrigin())] || d.GetSizeBytes() > 0 && d.GetSha256() != "" && hashes[d.GetSha256()]
+		isCopy := names[path.Base(d.GetOrigin())] ||
+			d.GetSizeBytes() > 0 && d.GetSha256() != "" && hashes[d.GetSha256()]
 		if isCopy {
 			ad.show.note("kept " + d.GetDisplayName() + ", because a refused file has its name or its content")
 		}

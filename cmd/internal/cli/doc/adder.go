@@ -26,7 +26,7 @@ type adder struct {
 	updated, moved, removed           int
 	refused                           []step // by access rules
 	undeleted                         int    // documents whose deletion was refused
-	fatal                             error // an error that all remaining sources would fail with too
+	fatal                             error  // an error that all remaining sources would fail with too
 }
 
 func (ad *adder) run(ctx context.Context, set *sourceSet) error {

@@ -95,7 +95,8 @@ func (ad *adder) announce(ctx context.Context, todo *plan) error {
 
 	for steps := range slices.Chunk(todo.arriving, sources.MaxAnnouncedFiles) {
 		err := bodylimit.Split(steps, send)
-		if connect.CodeOf(err) == connect.CodeUnimplemented || cmdutil.ReasonOf(err) == apierror.ReasonUpgradeUnfinished {
+		if connect.CodeOf(err) == connect.CodeUnimplemented ||
+			cmdutil.ReasonOf(err) == apierror.ReasonUpgradeUnfinished {
 			return ad.checkVacated(ctx, todo)
 		}
 		if err != nil || !hasRules {
@@ -156,7 +157,8 @@ func (ad *adder) checkVacated(ctx context.Context, todo *plan) error {
 			return err
 		}
 		isNew := func(r *granaryv1.FolderRule) bool { return !slices.Contains(s.doc.GetRestrictedBy(), r.GetFolder()) }
-		isOpaque := target.GetRestricted() && len(target.GetInherited()) == 0 // it has its own, or the caller may not read them
+		isOpaque := target.GetRestricted() &&
+			len(target.GetInherited()) == 0 // it has its own, or the caller may not read them
 		if !isOpaque && target.GetAccess() == nil && !slices.ContainsFunc(target.GetInherited(), isNew) {
 			return &cmdutil.Failure{
 				Message: fmt.Sprintf("the restricted folder %s has moved to %s, which has no rule", from, to),
