@@ -55,7 +55,7 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 		ScopedCaller: c.Principal.scopedCaller(),
 		Reader:       c.Principal.Reader,
 		ForAnswer:    c.ForAnswer,
-		ByMember:     c.Principal.Member != "" || c.Principal.IsDelegated(),
+		ByMember:     c.Principal.isColleague(),
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		h.RequiredRole = RequiredRole(cmp.Or(c.AsProcedure, info.Spec.Procedure))

@@ -134,6 +134,12 @@ func (p Principal) TokenSubject() string { return cmp.Or(p.linkedSubject, p.Memb
 // MemberID returns the id of the member who calls, or for whom a key acts. It is "" for anybody else.
 func (p Principal) MemberID() string { return cmp.Or(p.memberID, p.Person.GetMemberId()) }
 
+// isColleague reports whether a person calls, and not an application. The access token of a service has no address.
+func (p Principal) isColleague() bool {
+	hasAddress := p.VerifiedEmail != "" || len(p.Identity.GetAddresses()) > 0
+	return p.Member != "" || p.IsDelegated() || hasAddress && !p.Scoped
+}
+
 // userID returns the id by which role bindings and access rules name the caller.
 func (p Principal) userID() string { return cmp.Or(p.Member, p.TokenSubject()) }
 

@@ -120,7 +120,7 @@ export function Composer(props: Props): ReactNode {
           {onAsk ? "Ask" : "Search"}
         </Button>
       </Group>
-      {onAsk && <LogNotice />}
+      <LogNotice answers={Boolean(onAsk)} />
     </form>
   );
 }
