@@ -185,3 +185,26 @@ test("M7: a month of changes in a restricted folder shows an outsider nothing @l
     expect(await found(admin)).toEqual([6, 6]);
   });
 });
+
+test("M10: a restricted folder that is dropped again under another name stays restricted", async ({
+  page,
+  open,
+  admin,
+}, info) => {
+  await admin.kb("handbook");
+  const access = { allow: [{ principals: ["group:hr"] }] };
+  await admin.call("AccessRuleService/SetFolderAccess", { knowledgeBase: "handbook", folder: "hr", access });
+  await open(address);
+
+  for (const folder of ["hr", "people"]) {
+    write(`${folder}/bands.md`, "The salary bands.");
+    write(`${folder}/bonus.md`, "The salary has a bonus.");
+  }
+  await drop(page, info.outputPath("hr"));
+  await reports(page, "2 added");
+
+  await drop(page, info.outputPath("people"));
+  await answer(page, "Keep both");
+  await expect(subfolder(page, "people")).toContainText("2 documents");
+  expect((await found(admin))[1]).toBe(0);
+});
