@@ -233,8 +233,11 @@ func claimsOf(id Claim, tenures []tenure, isTheirs func(*membership) bool) (clai
 		if i > 0 {
 			c.Since = t.since
 		}
-		switch hasNext := i+1 < len(tenures); {
-		case id.ViaApplication && t.endedByRename() && !(hasNext && isTheirs(tenures[i+1].holder)):
+
+		hasNext := i+1 < len(tenures)
+		takesItBack := hasNext && isTheirs(tenures[i+1].holder)
+		switch {
+		case id.ViaApplication && t.endedByRename() && !takesItBack:
 			c.Until = t.until
 		case hasNext:
 			c.Until = tenures[i+1].since
