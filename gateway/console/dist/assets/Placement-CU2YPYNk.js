@@ -1,1 +1,0 @@
-import{ir as e,ur as t}from"./index-CLtJXznf.js";import{t as n}from"./usePlacement-DHKoM7r4.js";var r=t(e(),1);function i({kb:e,files:t,send:i}){let{place:a,prompt:o}=n(e);return r.useEffect(()=>a({folder:`/`,files:t,send:i}),[a,t,i]),o}export{i as default};

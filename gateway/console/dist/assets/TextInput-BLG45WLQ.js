@@ -1,1 +1,0 @@
-import{An as e,Mn as t,Sn as n}from"./index-CLtJXznf.js";import{t as r}from"./InputBase-CyfiAh_w.js";var i=t(),a=n(t=>{let n=e([`Input`,`InputWrapper`,`TextInput`],null,t);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

@@ -1,1 +1,0 @@
-import{ir as e,ur as t}from"./index-CLtJXznf.js";var n=t(e(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};
