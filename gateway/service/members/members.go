@@ -12,9 +12,9 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/membertoken"
+	"granary.dev/granary/gateway/personaldata"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/gateway/service/personaldata"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/personal"

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/personaldata"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/gateway/service/personaldata"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/personal"
 	"granary.dev/granary/internal/domain/storeapi"

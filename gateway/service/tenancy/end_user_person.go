@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/gateway/personaldata"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/gateway/service/personaldata"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/principal"
 	"granary.dev/granary/internal/domain/tenant"
