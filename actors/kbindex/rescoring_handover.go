@@ -160,5 +160,12 @@ func (b *backfill) finishHandOver(created []int64) {
 	b.ix.hasRescoringRows = true
 	b.ix.changes += len(created)
 	b.ix.shards.markDirty(created...)
-	b.m.Save(func() {})
+
+	// A save that is in progress, such as that of an erasure, may have begun without the mark.
+	save := func() { b.m.Save(func() {}) }
+	if running := b.m.snapshots.saving; running != nil {
+		running.waiting = append(running.waiting, save)
+	} else {
+		save()
+	}
 }
