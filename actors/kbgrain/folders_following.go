@@ -23,14 +23,16 @@ func decideFollowFolders(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, err
 	for _, move := range following.Followed {
 		followed := &granaryv1.FollowedRule{FromFolder: move.From, ToFolder: move.To, Copied: move.IsCopy}
 		out.Followed = append(out.Followed, followed)
-		if move.IsCopy && copies < wire.MaxNamed {
-			copies++
-			d.warn(
-				"The folder %q gets the rule of %q, because it arrives with copies of the same files.",
-				move.To,
-				move.From,
-			)
+		if !move.IsCopy || copies == wire.MaxNamed {
+			continue
 		}
+
+		copies++
+		why := "it arrives with copies of the same files"
+		if move.IsUnrelated {
+			why = "the files around it are the same. Its own files differ, so you can change either rule alone"
+		}
+		d.warn("The folder %q gets the rule of %q, because %s.", move.To, move.From, why)
 	}
 	for _, move := range following.Conflicts[:min(len(following.Conflicts), wire.MaxNamed)] {
 		d.warn("The folder %q has moved to %q, which already has a different rule. That rule applies instead, and may "+

@@ -382,6 +382,8 @@ func renameAndDelete(t *testing.T, s *nodetest.Clients, kb, renamed, one, other 
 	if err != nil || labelled.GetChangedCount() != 1 {
 		t.Fatalf("change many: %v, %v", labelled, err)
 	}
+	announced := []*granaryv1.AnnouncedFile{{Origin: "file:///new/a.md", PreviousOrigin: "file:///old/a.md"}}
+	ok(s.Documents.AnnounceFiles(t.Context(), &granaryv1.AnnounceFilesRequest{Parent: kb, Files: announced}))(t)
 	if _, err := s.Documents.BatchDeleteDocuments(
 		t.Context(),
 		&granaryv1.BatchDeleteDocumentsRequest{Parent: kb, Names: []string{one}},

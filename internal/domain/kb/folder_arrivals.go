@@ -32,6 +32,9 @@ type arrivals struct {
 	files   map[string]int // that are new in a folder, at any depth
 	matches folderMatches
 	moved   map[[2]string]bool // the matches in which a document moves, by old and new folder
+
+	origins []string                // of the new files
+	roots   map[[2]string][2]string // the origins of each match's old and new folder
 }
 
 // FollowFiles decides which rules follow the files of an announcement, as the current reader sees them.
@@ -45,9 +48,12 @@ func (f *Folders) FollowFiles(a Announcement, canShare bool) (Following, error) 
 	}
 
 	fl := f.newFollower(canShare)
-	fl.arriving = found.files
+	fl.arriving, fl.matches = found.files, found.matches
 	return fl.follow(found.matches.moves(func(from, to string, files int) (FolderMove, bool) {
-		return found.judge(fl, from, to, files)
+		if move, ok := found.judge(fl, from, to, files); ok {
+			return move, true
+		}
+		return found.judgeChanged(fl, from, to, files)
 	}))
 }
 
@@ -57,15 +63,17 @@ func (f *Folders) matchArrivals(a Announcement) arrivals {
 		files:   make(map[string]int),
 		matches: make(folderMatches),
 		moved:   make(map[[2]string]bool),
+		roots:   make(map[[2]string][2]string),
 	}
 
-	isSeen, copiesOf := make(map[string]bool), make(map[string][]FilePath)
+	isSeen, copiesOf := make(map[string]bool), make(map[string][]original)
 	for _, file := range a.Files {
 		isReserved := strings.HasPrefix(file.Origin, ItemScheme) || ArchiveOf(file.Origin) != ""
 		if isReserved || isSeen[file.Origin] || f.isVisibleFile(f.docs.fromOrigin(file.Origin)) {
 			continue
 		}
 		isSeen[file.Origin] = true
+		found.origins = append(found.origins, file.Origin)
 
 		now := f.pathOf(&Document{Origin: file.Origin})
 		for folder := range now.Ancestors() {
@@ -75,7 +83,7 @@ func (f *Folders) matchArrivals(a Announcement) arrivals {
 		// All empty files are alike, so they say nothing about where they come from.
 		if d := f.docs.fromOrigin(file.PreviousOrigin); f.isVisibleFile(d) {
 			if d.Source.Size > 0 {
-				found.match(f.pathOf(d).Folder, now.Folder, true)
+				found.match(f.pathOf(d).Folder, now.Folder, [2]string{d.Origin, file.Origin}, true)
 			}
 			continue
 		}
@@ -85,7 +93,7 @@ func (f *Folders) matchArrivals(a Announcement) arrivals {
 		}
 		for _, was := range copiesOf[file.SHA256] {
 			if was.Name == now.Name {
-				found.match(was.Folder, now.Folder, false)
+				found.match(was.Folder, now.Folder, [2]string{was.origin, file.Origin}, false)
 			}
 		}
 	}
@@ -95,11 +103,17 @@ func (f *Folders) matchArrivals(a Announcement) arrivals {
 // isVisibleFile accepts nil.
 func (f *Folders) isVisibleFile(d *Document) bool { return d.isSibling() && !f.access.Hides(d) }
 
+// original is a file of which a copy arrives.
+type original struct {
+	FilePath
+	origin string
+}
+
 // findCopies returns the paths of the oldest visible files with some content.
-func (f *Folders) findCopies(hash string) (paths []FilePath) {
+func (f *Folders) findCopies(hash string) (paths []original) {
 	f.docs.withBytes(hash, func(d *Document) bool {
 		if d.Source.Size > 0 && f.isVisibleFile(d) {
-			paths = append(paths, f.pathOf(d))
+			paths = append(paths, original{f.pathOf(d), d.Origin})
 		}
 		return len(paths) < maxNamesakes
 	})
@@ -116,8 +130,13 @@ func (f *Folders) pathOf(d *Document) FilePath {
 }
 
 // match counts a file for its old and new folder, and for those above them as long as the paths stay the same.
-func (a arrivals) match(from, to string, isMoved bool) {
+func (a arrivals) match(from, to string, origins [2]string, isMoved bool) {
 	for ; IsSubfolder(from) && IsSubfolder(to) && from != to; from, to = ParentFolder(from), ParentFolder(to) {
+		for i, origin := range origins {
+			origins[i] = origin[:max(0, strings.LastIndexByte(origin, '/'))]
+		}
+		a.roots[[2]string{from, to}] = origins
+
 		a.matches.add(from, to)
 		if isMoved {
 			a.moved[[2]string{from, to}] = true
@@ -165,4 +184,28 @@ func (a arrivals) judge(fl *follower, from, to string, files int) (FolderMove, b
 	// People publish drafts by moving or copying some of them, so another name needs four in five files.
 	move.IsWhole = move.IsCopy && (hasSameName || files >= 4*stayed || files >= largeTree)
 	return move, true
+}
+
+// judgeChanged recognizes a tree with restricted subfolders that was edited, or has grown, since it was last seen. Edited
+// files count by their names, so it takes the tree's own name too, or several files that are the same.
+func (a arrivals) judgeChanged(fl *follower, from, to string, files int) (FolderMove, bool) {
+	move := FolderMove{From: from, To: to, IsCopy: true, IsChanged: true}
+	if len(fl.rulesInside(from)) == 0 {
+		return move, false
+	}
+
+	roots, named := a.roots[[2]string{from, to}], 0
+	for _, origin := range a.origins {
+		relative, isInside := strings.CutPrefix(origin, roots[1]+"/")
+		if isInside && fl.isVisibleFile(fl.docs.fromOrigin(roots[0]+"/"+relative)) {
+			named++
+		}
+	}
+
+	same := max(files, named)
+	stayed := fl.census().visible[from] - same
+	if path.Base(from) == path.Base(to) {
+		return move, same > stayed
+	}
+	return move, files > 1 && same >= 4 && same >= 4*stayed
 }

@@ -35,6 +35,7 @@ type follower struct {
 	*Folders
 	canShare bool           // otherwise each new path gets a copy of the rule, as the previous format has it
 	arriving map[string]int // see [arrivals.files]; nil for a connector's run, whose moves lead only to new folders
+	matches  folderMatches  // see [arrivals.matches]
 
 	before, policy Policy          // the latter changes in place, so only its lookups by path are valid
 	changed        map[string]bool // paths
@@ -148,17 +149,18 @@ func (fl *follower) follow(moves []FolderMove) (Following, error) {
 
 // carriedBy returns the rules at, above and inside a moved folder that follow it, with their new paths.
 func (fl *follower) carriedBy(move FolderMove) (carried []carriedRule) {
-	add := func(r FolderRule, to string) {
+	add := func(r FolderRule, to string, isUnrelated bool) {
 		if !FolderCovers(r.Folder, to) {
-			carried = append(carried, carriedRule{r, FolderMove{From: r.Folder, To: to, IsCopy: move.IsCopy}})
+			own := FolderMove{From: r.Folder, To: to, IsCopy: move.IsCopy, IsUnrelated: isUnrelated}
+			carried = append(carried, carriedRule{r, own})
 		}
 	}
 
 	// What leaves a folder is published, unless the rule says otherwise. A run has nobody to ask.
 	for _, r := range fl.before.Covering(move.From) {
 		isItsOwn := !FolderCovers(r.Folder, ParentFolder(move.From))
-		if isItsOwn && move.IsWhole || r.KeepWhenMoved || fl.isRun() {
-			add(r, move.To)
+		if isItsOwn && move.IsWhole || r.KeepWhenMoved && !move.IsChanged || fl.isRun() {
+			add(r, move.To, false)
 		}
 	}
 
@@ -166,10 +168,15 @@ func (fl *follower) carriedBy(move FolderMove) (carried []carriedRule) {
 	isComplete := fl.isRun() || (move.IsWhole || move.IsLarge) && !IsInFolder(move.To, move.From)
 	for _, r := range fl.rulesInside(move.From) {
 		if to := move.To + r.place[len(move.From):]; isComplete || fl.arriving[to] > 0 {
-			add(r.FolderRule, to)
+			add(r.FolderRule, to, move.IsCopy && fl.haveOtherFiles(r.place, to))
 		}
 	}
 	return carried
+}
+
+// haveOtherFiles reports whether the caller sees files in both an old and a new folder, and none of them match.
+func (fl *follower) haveOtherFiles(from, to string) bool {
+	return fl.arriving[to] > 0 && fl.census().visible[from] > 0 && fl.matches[from][to] == 0
 }
 
 // coveredByTargets returns the folders with documents that a rule on each new path would cover.
@@ -201,11 +208,16 @@ func (fl *follower) carry(c carriedRule, covered []string) error {
 		if restricts, err := fl.checkBystanders(c, covered); err != nil || restricts && !seesAll {
 			return err
 		}
-		fl.share(source, target.Folder, true)
+		if c.move.IsUnrelated { // a later grant on one path must not open the other
+			fl.set(FolderRule{Folder: target.Folder, Access: source.Access})
+		} else {
+			fl.share(source, target.Folder, true)
+		}
 
 	case target.Access.ID == source.Access.ID:
 		// Sharing lets a later change of one path widen the other, which only an admin may arrange.
-		if seesAll && target.Share == 0 && target.KeepWhenMoved == source.KeepWhenMoved && fl.canShare {
+		isSameRule := target.Share == 0 && target.KeepWhenMoved == source.KeepWhenMoved
+		if seesAll && isSameRule && !c.move.IsUnrelated && fl.canShare {
 			fl.share(source, target.Folder, false)
 		}
 		return nil

@@ -74,7 +74,12 @@ func TestWhenARuleFollowsFiles_M10(t *testing.T) {
 		{"renamed folder", tree, "", "/a/hr/p>/a/people/p /a/people/new", "/a/hr", "/a/people"},
 		{"copy under another name", tree, "", "/b/people/p /b/people/q", "", "/b/people"},
 		{"copy of its only file", "/a/hr/p", "", "/b/hr/p", "", "/b/hr"},
+		{"edited tree", tree, editor, "/n/a/x /n/a/y=edited /n/a/hr/p", "", "/n/a/hr"},
+		{"grown tree", tree, editor, "/n/a/x /n/a/y /n/a/1 /n/a/2 /n/a/3 /n/a/hr/p", "", "/n/a/hr"},
+		{"tree with one open file", "/a/x /a/hr/p", editor, "/n/a/x /n/a/hr/p", "", "/n/a/hr"},
+		{"edited tree of another name", tree + " /a/v /a/w", editor, "/b/x /b/y /b/v=1 /b/w=2 /b/hr/p", "", "/b/hr"},
 
+		{"same name, and a shared licence", tree + " /a/licence", editor, "/n/a/licence /n/a/m /n/a/hr/r", "", ""},
 		{"shared licence", "/a/licence /a/hr/p", editor, "/b/licence /b/hr/r", "", ""},
 		{"shared empty files", "/a/x= /a/y= /a/hr/p", editor, "/b/x= /b/y= /b/hr/r", "", ""},
 		{"shared boilerplate", tree, editor, "/b/x /b/y /b/m /b/n /b/hr/r", "", ""},
@@ -93,6 +98,22 @@ func TestWhenARuleFollowsFiles_M10(t *testing.T) {
 		_, err := f.announce(c.user, c.arrive, strings.Fields(c.vacated)...)
 		if got := f.followedPaths(); got != c.want || err != nil {
 			t.Errorf("%s: the rule has followed to %q, want %q: %v", c.name, got, c.want, err)
+		}
+	}
+}
+
+func TestProjectsFromOneTemplateShareNoRule_M10_M7(t *testing.T) {
+	for _, hasOwnRule := range []bool{false, true} {
+		f := newRuleFixture(t)
+		f.restrictFolder("/a/hr", f.only("user:ada"))
+		f.addFiles("/a/t/x /a/t/y /a/t/z /a/hr/p")
+		if hasOwnRule {
+			f.restrictFolder("/b/hr", f.only("user:ada"))
+		}
+
+		_, err := f.announce("", "/b/t/x /b/t/y /b/t/z /b/hr/p=other")
+		if p := f.Access.Policy(); err != nil || p.Folder("/b/hr").Access == nil || p.Folder("/b/hr").Share != 0 {
+			t.Errorf("the new folder has %+v: %v", p.Folder("/b/hr"), err)
 		}
 	}
 }

@@ -21,6 +21,10 @@ type FolderMove struct {
 	IsCopy bool
 	// IsLarge means that only a part of the files may have been announced so far.
 	IsLarge bool
+	// IsChanged means that To has too many edited or new files to be more than the place of From's subfolders.
+	IsChanged bool
+	// IsUnrelated means that the two folders have no file in common, and only the trees around them match.
+	IsUnrelated bool
 }
 
 // FilePath is where a file is.
