@@ -82,6 +82,7 @@ test("M11: an admin restricts a folder, gives an outsider one file, and checks a
     await page.getByRole("combobox", { name: "Add people or groups" }).fill("Bob Stone");
     await page.getByRole("option", { name: bob }).click();
     await expect(page.getByRole("dialog")).toContainText(`${bob} cannot read it`);
+    await expect(button(page, "Save")).toBeDisabled();
     await checkAppearance(page, "sharing-excluded");
 
     await confirm(page, "Move the file and share it");
@@ -161,7 +162,9 @@ test("M11, INV17: an editor types an address, and sees no members or groups", as
 
   await open(`${documents}/offer.md?dialog=access`, { tenant: server.caller(admin.tenant, "editor") });
   await page.getByRole("combobox", { name: "Add people or groups" }).fill("ann");
-  await expect(page.getByRole("listbox").getByRole("option")).toHaveText(["annUse this group"]);
+  await expect(page.getByRole("listbox").getByRole("option")).toContainText(["For a person, type their email"]);
+  await page.keyboard.press("Enter");
+  await expect(button(page, "Remove ann")).toBeHidden();
   await shareWith(page, bob);
   await expect(dialog).toContainText("An admin can change that rule");
   await expect(dialog).not.toContainText("group hr");

@@ -3,10 +3,15 @@ import type { ContextValues, UnaryResponse } from "@connectrpc/connect";
 import { errorOf } from "@granary/errors";
 import { Repeating } from "@granary/retry";
 
+const wideningHeader = "Granary-Widening";
+
+/** The headers of a call whose button has already said who gains access. */
+export const acceptingWidening = { [wideningHeader]: "warn" };
+
 /** Returns headers with which the server refuses a call that admits more readers or raises a role. */
 export function refusingWidening(header?: HeadersInit): Headers {
   const headers = new Headers(header);
-  headers.set("Granary-Widening", "refuse");
+  headers.set(wideningHeader, headers.get(wideningHeader) ?? "refuse");
   return headers;
 }
 

@@ -7,9 +7,9 @@ import { type Document, DocumentService } from "@v1/document_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
 import { api } from "../../api/calls";
+import { acceptingWidening } from "../../api/widening";
 import { ErrorAlert } from "../../ui/QueryResult";
 import type { Rule } from "../../ui/RuleFields";
-import { SyncNotice } from "../document/SyncNotice";
 import { folderUrl } from "../documents/folders/FolderLink";
 import { baseName, describeFolder, topLevel, uploadPrefix } from "../documents/folders/paths";
 import { isUploadedFile } from "../documents/placement/namesakes";
@@ -54,10 +54,11 @@ export function Exclusions({ kb, exclusions, isAdmin, document, rules, isStale, 
         rules,
         exclusions.map(({ principal }) => principal),
       );
-      await api(DocumentService).updateDocument({
+      const request = {
         document: { name, displayName: fileName, origin: uploadPrefix + escapePath(fileName), access },
         updateMask: { paths: ["display_name", "origin", "access"] },
-      });
+      };
+      await api(DocumentService).updateDocument(request, { headers: acceptingWidening });
     },
     onSuccess: onMoved,
   });
@@ -81,7 +82,12 @@ export function Exclusions({ kb, exclusions, isAdmin, document, rules, isStale, 
             !isMovable &&
             " To share only this, move it out of there, or upload a copy to another folder."}
         </Text>
-        {isMovable && <SyncNotice document={document} />}
+        {isMovable && document.origin.startsWith("file:") && (
+          <Text size="sm">
+            This file comes from a disk. The next sync adds it to its folder again, and the shared one then stays as it
+            is now.
+          </Text>
+        )}
         {isAdmin && folder !== "" && (
           <Group gap="xs">
             {isMovable && (

@@ -16,6 +16,8 @@ const maxMatches = 5;
 interface Option {
   principal: string;
   about: string;
+  /** The text may just as well be the name of a person, so Enter alone does not choose it. */
+  isGuess?: boolean;
 }
 
 interface Props {
@@ -65,8 +67,9 @@ export function PrincipalPicker({ label, value, onChange, onPick, peopleOnly, er
               return;
             }
             event.preventDefault(); // it would save the dialog
-            if (combobox.getSelectedOptionIndex() < 0 && value.trim() && isCurrent && options[0]) {
-              pick(options[0].principal);
+            const first = options[0];
+            if (combobox.getSelectedOptionIndex() < 0 && value.trim() && isCurrent && first && !first.isGuess) {
+              pick(first.principal);
             }
           }}
         />
@@ -152,5 +155,6 @@ function typedOption(text: string, mayList: boolean, peopleOnly: boolean): Optio
   if (/^(user|group|key):\S/.test(text)) {
     return { principal: text, about: "Use this ID" };
   }
-  return { principal: `group:${text}`, about: mayList ? "A group that is not in the directory" : "Use this group" };
+  const about = mayList ? "A group that is not in the directory" : "Use this group";
+  return { principal: `group:${text}`, about: `${about}. For a person, type their email address`, isGuess: true };
 }

@@ -10,7 +10,7 @@ import { formDataOf, useDialog } from "../../ui/forms";
 import { isNamedRule, type Rule, RuleFields, ruleIn } from "../../ui/RuleFields";
 import { topLevel } from "../documents/folders/paths";
 import { CheckPerson } from "./CheckPerson";
-import { type Change, changeOf, type Draft, draftOf, isOpen, withEntry, withImplied } from "./draft";
+import { type Change, changeOf, type Draft, draftOf, entriesOf, isOpen, withEntry, withImplied } from "./draft";
 import { Effect, usePreview } from "./Effect";
 import { Exclusions } from "./Exclusions";
 import { listOf } from "./names";
@@ -65,6 +65,13 @@ export function ShareDialog(props: Sharing): ReactNode {
   });
   const exclusions = preview.effect?.exclusions ?? [];
 
+  // Saving would take the document from its present readers, and give it to none of those who were added.
+  const isExcluded = (principal: string) => exclusions.some((each) => each.principal === principal && !each.uncertain);
+  const added = entriesOf(draft).filter(
+    (each) => each.choice === "addAllow" && !draft.implied?.includes(each.principal),
+  );
+  const isFutile = Boolean(document && draft.implied) && added.every(({ principal }) => isExcluded(principal));
+
   // Nothing can leave the whole knowledge base, and a connector's documents always keep the rule.
   const canKeep = folder && draft.rule && folder.path !== topLevel && !folder.path.startsWith("connector://");
   const keepWhenMoved = canKeep && keeps !== folder.keepWhenMoved ? keeps : undefined;
@@ -92,7 +99,7 @@ export function ShareDialog(props: Sharing): ReactNode {
   const isLocked = draft.blindEdits && stored && isNamedRule(stored.id);
   const leftBehind = inherited.flatMap(({ folder, access }) => (access && folder !== topLevel ? [access] : []));
   return (
-    <Dialog title={title} action="Save" size="lg" change={save} onSubmit={submit} onClose={close}>
+    <Dialog title={title} action="Save" size="lg" disabled={isFutile} change={save} onSubmit={submit} onClose={close}>
       {isLocked ? (
         <Text size="sm" className="written">
           The named rule {stored.id} decides who can read this document. Only an admin can change its readers.
@@ -134,7 +141,7 @@ export function ShareDialog(props: Sharing): ReactNode {
           The rule is shared with {listOf(folder.sharedWith)}, where the folder's files have also been.
         </Text>
       )}
-      {change && <Effect preview={preview} listsFolders={Boolean(folder)} />}
+      {change && !isFutile && <Effect preview={preview} listsFolders={Boolean(folder)} />}
       <div>
         {isAdmin && (
           <details className="sharing-more">

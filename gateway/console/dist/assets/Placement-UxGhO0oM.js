@@ -1,1 +1,0 @@
-import{ar as e,dr as t}from"./index-DatPdyvA.js";import{t as n}from"./usePlacement-BRyaAuqx.js";var r=t(e(),1);function i({kb:e,files:t,send:i}){let{place:a,prompt:o}=n(e);return r.useEffect(()=>a({folder:`/`,files:t,send:i}),[a,t,i]),o}export{i as default};

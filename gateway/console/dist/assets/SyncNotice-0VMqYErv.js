@@ -1,1 +1,0 @@
-import{Nn as e,mn as t}from"./index-DatPdyvA.js";var n=e();function r({document:e}){return e.origin.startsWith(`file:`)?n.jsx(t,{color:`yellow`,children:`This file was added from a disk. If you sync its folder, change the file there instead, or the next sync uploads it again as it was.`}):null}export{r as t};

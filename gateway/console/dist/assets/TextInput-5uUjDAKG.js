@@ -1,1 +1,0 @@
-import{Cn as e,Nn as t,jn as n}from"./index-DatPdyvA.js";import{t as r}from"./InputBase-BBsmQowq.js";var i=t(),a=e(e=>{let t=n([`Input`,`InputWrapper`,`TextInput`],null,e);return i.jsx(r,{component:`input`,...t,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

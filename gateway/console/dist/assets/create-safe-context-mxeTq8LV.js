@@ -1,1 +1,0 @@
-import{ar as e,dr as t}from"./index-DatPdyvA.js";var n=t(e(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};
