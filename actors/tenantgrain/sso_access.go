@@ -127,6 +127,7 @@ func (p *singleSignOn) addMember(m tenant.Member, isSSO bool, out *nodev1.Access
 	person := out.GetPerson()
 	person.MemberId = m.ID
 	person.Subjects = p.tenant.Members().SubjectsOf(m.Email)
+	person.SubjectSince = wire.Timestamp(p.tenant.Members().SubjectSince(m))
 	person.Deactivated = m.Deactivated
 	p.requestRecheck(m, person)
 

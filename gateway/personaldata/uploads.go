@@ -1,11 +1,16 @@
 package personaldata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
@@ -18,7 +23,8 @@ import (
 )
 
 const (
-	pageSize = 500
+	pageSize          = 500
+	concurrentDeletes = 8 // as many as a tenant runs at a time
 	// inlineBytes bounds the content of all files in one export, which is a single message.
 	inlineBytes = 2 << 20
 )
@@ -29,6 +35,9 @@ type uploads struct {
 	person tenant.Person
 
 	exported []*v1.EndUserFile
+
+	mu       sync.Mutex
+	erased   int
 	warnings []string
 }
 
@@ -86,28 +95,41 @@ func (u *uploads) read(ctx context.Context, f tenant.File) ([]byte, error) {
 }
 
 // Erase implements [personal.Keeper].
-func (u *uploads) Erase(ctx context.Context) (erased int, _ error) {
-	err := u.each(ctx, func(f tenant.File) error {
-		// Deleting a file deletes its documents, which the person has given to everybody.
-		document, err := u.findDocument(ctx, f)
-		if document != "" {
-			u.warnings = append(u.warnings, fmt.Sprintf(
-				"An upload stays, because %s uses it. To delete both, run: granary file delete %s", document, f.ID))
-		}
-		if document != "" || err != nil {
-			return err
-		}
+func (u *uploads) Erase(ctx context.Context) (int, error) {
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentDeletes)
 
+	err := u.each(groupCtx, func(f tenant.File) error {
+		own := *caller.FromContext(ctx)
+		group.Go(func() error { return u.erase(caller.WithCall(groupCtx, &own), f) })
+		return nil
+	})
+	err = cmp.Or(group.Wait(), err)
+
+	slices.Sort(u.warnings)
+	return u.erased, err
+}
+
+func (u *uploads) erase(ctx context.Context, f tenant.File) error {
+	// Deleting a file deletes its documents, which the person has given to everybody.
+	document, err := u.findDocument(ctx, f)
+	if document == "" && err == nil {
 		call := &nodev1.TenantCall_DeleteFile{DeleteFile: &v1.DeleteFileRequest{Name: rpc.FilesPrefix + f.ID}}
 		_, err = AskTenant(ctx, u.Backend, &nodev1.TenantCall{Operation: call})
-		if apierror.Is(err, apierror.ReasonFileNotFound) {
-			return nil
-		}
+	}
 
-		erased++
-		return err
-	})
-	return erased, err
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case apierror.Is(err, apierror.ReasonFileNotFound):
+		return nil
+	case document != "":
+		u.warnings = append(u.warnings, fmt.Sprintf(
+			"An upload stays, because %s uses it. To delete both, run: granary file delete %s", document, f.ID))
+	case err == nil:
+		u.erased++
+	}
+	return err
 }
 
 // findDocument returns the name of a document that was created from a file, or "".

@@ -43,11 +43,11 @@ func (e *exporter) feedback(w *archive.Writer) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFeedback(w, page); err != nil {
+		if err := e.writeFeedback(w, page); err != nil {
 			return err
 		}
 	}
-	return writeFeedback(w, newest)
+	return e.writeFeedback(w, newest)
 }
 
 func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) {
@@ -63,12 +63,18 @@ func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) 
 	return rpc.Result(reply.GetFeedbackList(), err)
 }
 
-func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
+func (e *exporter) writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
 	if len(page.GetFeedback()) == 0 {
 		return nil
 	}
 	lines := make([]archive.Feedback, 0, len(page.GetFeedback()))
 	for _, f := range slices.Backward(page.GetFeedback()) {
+		author, err := e.holders.exportAuthor(e.ctx, e.Backend, f.GetPrincipal(), f.GetCreateTime().AsTime())
+		if err != nil {
+			return err
+		}
+		f.Principal = author
+
 		// the knowledge base may get another name
 		f.Document = f.GetDocument()[strings.LastIndexByte(f.GetDocument(), '/')+1:]
 		line, err := protojson.Marshal(f)
@@ -103,7 +109,13 @@ func (im *importer) addFeedback(uid string, text json.RawMessage) error {
 	if err := protojson.Unmarshal(text, f); err != nil {
 		return err
 	}
-	_, err := im.ask(
+	author, err := im.holders.importAuthor(im.ctx, im.Backend, f.GetPrincipal())
+	if err != nil {
+		return err
+	}
+	f.Principal = author
+
+	_, err = im.ask(
 		&nodev1.KnowledgeBaseCall{
 			Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
 				GiveFeedback: &nodev1.GiveFeedback{Feedback: f, Archived: true},

@@ -243,10 +243,8 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 		h.Version = archive.RestrictedVersion
 	}
 	var err error
-	if first.GetHasAccessRules() {
-		if e.holders, err = readHolders(e.ctx, e.Backend, h.Created); err != nil {
-			return h, err
-		}
+	if e.holders, err = readHolders(e.ctx, e.Backend, h.Created); err != nil {
+		return h, err
 	}
 	if h.KnowledgeBase.FolderRules, err = e.folderRules(first.GetFolderRules()); err != nil {
 		return h, err

@@ -30,6 +30,11 @@ func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 	var part *archive.Writer
 	var erased int64
 	f, after := content.ArchivedFiles(s.Backend), ""
+	h, err := readHolders(e.ctx, s.Backend, time.Now())
+	if err != nil {
+		return err
+	}
+
 	for {
 		page, err := f.ListFiles(e.ctx, &v1.ListFilesRequest{PageSize: archive.PageSize, PageToken: after})
 		if err != nil {
@@ -56,6 +61,9 @@ func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 			case !there:
 				erased++
 			default:
+				if stored.By, err = h.exportAuthor(e.ctx, s.Backend, stored.By, stored.Created); err != nil {
+					return err
+				}
 				lines = append(lines, archivedFile(stored))
 			}
 		}
@@ -184,6 +192,11 @@ func (fi *fileImporter) add(d archive.Document) error {
 		}
 	}
 	fi.used[d.SHA256] = true
+
+	creator, err := fi.im.holders.importAuthor(fi.im.ctx, fi.im.Backend, d.Metadata[metaCreator])
+	if err != nil {
+		return err
+	}
 	h, err := caller.NewHeader(fi.im.ctx, "")
 	if err != nil {
 		return err
@@ -198,7 +211,7 @@ func (fi *fileImporter) add(d archive.Document) error {
 			Archived: &v1.File{
 				Name:       rpc.FilesPrefix + d.ID,
 				CreateTime: timestamppb.New(d.CreateTime),
-				Creator:    d.Metadata[metaCreator],
+				Creator:    creator,
 			},
 		}}},
 		h,

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,7 @@ import (
 type holders struct {
 	periods  map[string][]*nodev1.AddressPeriod // by the principal of the address; oldest first
 	archived time.Time
+	people   *sync.Map // of []tenant.Person by id, see [holders.findPeople]
 }
 
 func readHolders(ctx context.Context, b *service.Backend, archived time.Time) (holders, error) {
@@ -28,7 +30,7 @@ func readHolders(ctx context.Context, b *service.Backend, archived time.Time) (h
 	get := &nodev1.TenantCall_GetSettings{GetSettings: &nodev1.GetSettings{WithPeriods: true}}
 	reply, err := b.AskTenant(ctx, &nodev1.TenantCall{Operation: get}, "")
 
-	h := holders{periods: make(map[string][]*nodev1.AddressPeriod), archived: archived}
+	h := holders{periods: make(map[string][]*nodev1.AddressPeriod), archived: archived, people: new(sync.Map)}
 	for _, period := range reply.GetSettings().GetPeriods() {
 		p := principal.UserPrefix + period.GetAddress()
 		h.periods[p] = append(h.periods[p], period)

@@ -379,3 +379,45 @@ func TestTheAnalyticsNameNoMember_M12(t *testing.T) {
 		t.Errorf("the counts are %v", counts)
 	}
 }
+
+func TestAnArchiveKeepsTheHoldersOfAnAddressApart_M12(t *testing.T) {
+	t.Parallel()
+	const sue, renamed = "sue@example.com", "sue.king@example.com"
+	env, ctx := newBackupEnv(t), t.Context()
+	s := env.start("")
+	officeKB(t, s)
+	hire := func(mark string) {
+		c := nodetest.Dial(t, s.URL, s.Join(t, sue, "editor"))
+		complain(t, c, "handbook", "q"+mark)
+		if mark != "leaver" {
+			upload(t, c, "q"+mark+"file.txt", "user_data", []byte("A note"))
+		}
+	}
+
+	hire("leaver")
+	ok(s.Members.DeleteMember(ctx, &v1.DeleteMemberRequest{Name: sue}))(t)
+	hire("renamed")
+	env.runAsAdmin(s, "member", "change-address", sue, renamed)
+	hire("newcomer")
+
+	moved := env.admin(s, "moved")
+	ok(importTenant(t, moved, &v1.ImportTenantSpec{}, exportTenant(t, s.Clients)))(t)
+	ok(importKB(t, s.Clients, "copy", "", exportKB(t, s.Clients, "handbook", 0)))(t)
+
+	for address, want := range map[string]string{sue: "newcomer newcomerfile", renamed: "renamed renamedfile"} {
+		moved.Join(t, address, "editor")
+		export := ok(moved.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: address}))(t)
+		if got := wordsOf(`"q`, export.String()); got != want {
+			t.Errorf("in the other tenant, %s has %q", address, got)
+		}
+	}
+
+	// In the same tenant, each has their feedback in the copy too.
+	_, err := s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: sue})
+	for _, name := range candidatesOf(t, err) {
+		got := ok(s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: name}))(t).GetFeedback()
+		if len(got) != 2 || wordsOf(`"q`, got[0].String()) != wordsOf(`"q`, got[1].String()) {
+			t.Errorf("%s has %v", name, got)
+		}
+	}
+}

@@ -27,6 +27,9 @@ type Files struct {
 	withPrivate bool // an admin of the tenant also gets the private files of others
 }
 
+// auditPrivateFile is the reason in the audit record of a call that reads a private file with include_private.
+const auditPrivateFile = "PRIVATE_FILE"
+
 // storedFiles is how many files are read at a time, for a list.
 const storedFiles = 500
 
@@ -193,15 +196,30 @@ func (s Files) read(ctx context.Context, from func(tenant string) ([]storeapi.Fi
 }
 
 func (s Files) mayView(p caller.Principal, f tenant.File) bool {
+	if s.withPrivate && tenant.AllowsTenant(p.Grants, tenant.RoleAdmin) {
+		return true
+	}
+	if since := p.Person.GetSubjectSince(); since != nil && f.IsPrivate() && f.Created.Before(since.AsTime()) {
+		return false
+	}
+
 	isOwn := slices.Contains(p.Person.GetSubjects(), f.By) // also from before their account was linked
-	isExporting := s.withPrivate && tenant.AllowsTenant(p.Grants, tenant.RoleAdmin)
-	return isOwn || isExporting || f.Allows(p.Subject, p.Grants, tenant.RoleViewer)
+	return isOwn || f.Allows(p.Subject, p.Grants, tenant.RoleViewer)
+}
+
+// findAsked is [Files.Find] for a request that may include private files. The audit log records that.
+func (s Files) findAsked(ctx context.Context, name string, withPrivate bool) (tenant.File, error) {
+	s.withPrivate = withPrivate
+	f, err := s.Find(ctx, name)
+	if call := caller.FromContext(ctx); withPrivate && f.IsPrivate() {
+		call.Bypass = auditPrivateFile
+	}
+	return f, err
 }
 
 // GetFile implements the service.
 func (s Files) GetFile(ctx context.Context, req *v1.GetFileRequest) (*v1.GetFileResponse, error) {
-	s.withPrivate = req.GetIncludePrivate()
-	f, err := s.Find(ctx, req.GetName())
+	f, err := s.findAsked(ctx, req.GetName(), req.GetIncludePrivate())
 	if err != nil {
 		return nil, err
 	}
@@ -261,8 +279,7 @@ func (s Files) DownloadFile(
 	req *v1.DownloadFileRequest,
 	stream granaryv1connect.FileServiceDownloadFileServerStream,
 ) error {
-	s.withPrivate = req.GetIncludePrivate()
-	f, err := s.Find(ctx, req.GetName())
+	f, err := s.findAsked(ctx, req.GetName(), req.GetIncludePrivate())
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 
 	out.ErasedFiles = int64(erased.Uploads)
 	out.Warnings = append(out.Warnings, leftAlone...)
-	if removal == nil && erased == (personal.Counts{}) {
+	if removal == nil && erased == (personal.Counts{}) && len(leftAlone) == 0 {
 		out.Warnings = append(out.Warnings, nothingErased(person))
 	}
 	rpc.Warn(ctx, out.GetWarnings()...)
@@ -117,10 +117,6 @@ func nothingErased(p tenant.Person) string {
 // too, a restore finds by the person's name.
 func receiptIDs(p tenant.Person, given string) []string {
 	ids := personaldata.SpellingsOf(p)
-	if p.SharesIDs() && !slices.Contains(ids, p.Name) {
-		ids = append(ids, p.Name)
-	}
-
 	if at := slices.Index(ids, given); at > 0 {
 		ids[0], ids[at] = ids[at], ids[0]
 	}

@@ -12,25 +12,19 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/principal"
 	"granary.dev/granary/internal/domain/tenant"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // findPerson returns whom a request means by an id, an address or a name.
 func (s erasures) findPerson(ctx context.Context, user string) (tenant.Person, error) {
-	get := &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: user, AllSubjects: true}}
-	reply, err := personaldata.AskTenant(ctx, s.Backend, &nodev1.TenantCall{Operation: get})
+	found, subjects, err := personaldata.FindPeople(ctx, s.Backend, user)
 	if err != nil {
 		return tenant.Person{}, err
 	}
 
-	var found []tenant.Person
-	for _, p := range reply.GetAccess().GetPerson().GetCandidates() {
-		found = append(found, personOf(p))
-	}
 	switch len(found) {
 	case 0:
-		return s.personWithoutHistory(ctx, user, reply.GetAccess().GetPerson().GetSubjects())
+		return s.personWithoutHistory(ctx, user, subjects)
 	case 1:
 		return withSpelling(found[0], user), nil
 	}
@@ -59,25 +53,6 @@ func withSpelling(p tenant.Person, user string) tenant.Person {
 				p.Claims = append(p.Claims, c)
 			}
 		}
-	}
-	return p
-}
-
-func personOf(in *nodev1.Person) tenant.Person {
-	p := tenant.Person{Name: in.GetName(), Address: in.GetAddress()}
-	if in.GetRemoveTime() != nil {
-		p.Removed = in.GetRemoveTime().AsTime()
-	}
-
-	for _, c := range in.GetClaims() {
-		claim := tenant.Claim{ID: c.GetId(), ViaApplication: c.GetViaApplication()}
-		if c.GetSince() != nil {
-			claim.Since = c.GetSince().AsTime()
-		}
-		if c.GetUntil() != nil {
-			claim.Until = c.GetUntil().AsTime()
-		}
-		p.Claims = append(p.Claims, claim)
 	}
 	return p
 }

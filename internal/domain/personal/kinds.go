@@ -69,7 +69,7 @@ func Kinds() []Kind {
 			Retention: "Until they are deleted or expire",
 			Exported:  "The files",
 			ErasedAt:  Removal,
-			Remains:   "A file stays while a document uses it",
+			Remains:   "A file that a document uses at that time stays, until an admin deletes it",
 			export:    func(ctx context.Context, s Stores, _ *Export) error { return exportKept(ctx, s.Uploads) },
 			erase:     func(ctx context.Context, s Stores, n *Counts) error { return eraseKept(ctx, s.Uploads, &n.Uploads) },
 		},

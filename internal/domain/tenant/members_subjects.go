@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"granary.dev/granary/internal/domain/principal"
 )
@@ -68,6 +69,17 @@ func (ms *Members) SubjectsOf(user string) []string {
 		subjects = append(subjects, user)
 	}
 	return subjects
+}
+
+// SubjectSince returns from when a member's subject is theirs, if an earlier release may have given it to somebody
+// before them. Otherwise it is zero.
+func (ms *Members) SubjectSince(m Member) time.Time {
+	for _, p := range ms.owner.addresses.PeriodsOf(m.Subject()) {
+		if p.Holder != "" && p.Holder != m.ID && p.ReturnedAs != m.ID && !p.Until.After(m.Created) {
+			return m.Created
+		}
+	}
+	return time.Time{}
 }
 
 // subjectOfOutsider returns the subject of a user who is no member.

@@ -219,6 +219,11 @@ func (ps *People) describe(m *membership) Person {
 			p.Claims = append(p.Claims, claimsOf(Claim{ID: address}, tenures, isTheirs)...)
 		}
 	}
+
+	// Their name stands in for ids that others have had too, in receipts and archives.
+	if p.SharesIDs() {
+		p.Claims = append(p.Claims, Claim{ID: p.Name})
+	}
 	return p
 }
 

@@ -95,6 +95,9 @@ func TestALeaverAndANewcomerAreTwoPeople_M12(t *testing.T) {
 		if people[0].SharesSubject() != s.isOld || people[1].SharesSubject() != s.isOld {
 			s.Errorf("the people are %+v", people)
 		}
+		if since := s.tenant.Members().SubjectSince(s.member(kim)); since.IsZero() == s.isOld {
+			s.Errorf("the newcomer has had the subject since %v", since)
+		}
 		if slices.Contains(people[0].Subjects(), s.member(kim).Subject()) {
 			s.Errorf("the leaver has the newcomer's conversations: %v", people[0].Subjects())
 		}

@@ -67,8 +67,8 @@ func (p Person) Wrote(author string, at time.Time) bool {
 // IDs returns every id under which something may be the person's. [Person.Wrote] tells what is.
 func (p Person) IDs() []string { return p.idsWhere(func(Claim) bool { return true }) }
 
-// Subjects returns the subjects of which the person is the last holder. The conversations under them are theirs,
-// because those of an earlier holder were erased with that member.
+// Subjects returns the subjects of which the person is the last holder. The conversations under them count as
+// theirs. Of an earlier holder, release 0.8.0 has left only stored answers, which expire within 72 hours.
 func (p Person) Subjects() []string {
 	return p.idsWhere(func(c Claim) bool { return !c.ViaApplication && c.Until.IsZero() })
 }

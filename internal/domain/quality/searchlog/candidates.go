@@ -100,12 +100,14 @@ func (l *Log) countQuery(member string, q Question) {
 	}
 }
 
-// promote makes frequent queries of the pending candidates that enough members have asked, or that are listed anyway.
+// promote makes frequent queries of the pending candidates that enough members have asked. That an application has
+// made the same query is not enough, or its count would confirm a guess.
 func (l *Log) promote() {
 	for hash, c := range l.Candidates {
 		key := Key(c.query)
-		if _, isListed := l.Queries[key]; key != "" && (isListed || len(c.Askers) >= MinAskers) {
-			l.Queries = l.Queries.with(key, Question{Query: c.query, Searches: c.Searches, Last: c.Last})
+		if wasPromoted := l.Queries[key].ByMembers > 0; key != "" && (wasPromoted || len(c.Askers) >= MinAskers) {
+			q := Question{Query: c.query, Searches: c.Searches, ByMembers: c.Searches, Last: c.Last}
+			l.Queries = l.Queries.with(key, q)
 			delete(l.Candidates, hash)
 		}
 	}

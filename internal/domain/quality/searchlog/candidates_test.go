@@ -21,10 +21,15 @@ func TestAMembersQuestionIsStoredOnlyOnceSeveralHaveAskedIt_M12(t *testing.T) {
 			}
 		}
 
+		r.Searched("", "am i pregnant", time.Millisecond, true)
+		if guessed := storedAfter(t, time.Minute, s).Frequent(); guessed[0].Searches != 1 {
+			t.Errorf("an application's guess shows %+v", guessed)
+		}
+
 		r.Searched("cy@example.com", "am i pregnant", time.Millisecond, true)
 		top := storedAfter(t, time.Hour, s).Frequent()
 		storesHour := strings.Contains(string(s.value), "T15:")
-		if len(top) != 1 || top[0].Searches != 4 || top[0].Last.Hour() != 0 || storesHour {
+		if len(top) != 1 || top[0].Searches != 5 || top[0].Last.Hour() != 0 || storesHour {
 			t.Errorf("the top queries are %+v, and the store has %s", top, s.value)
 		}
 	})

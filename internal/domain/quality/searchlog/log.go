@@ -62,7 +62,7 @@ type Question struct {
 	Partial  int64  `json:"partial,omitempty"`   // answers that left a part open, which Searches does not count
 	OpenPart string `json:"open_part,omitempty"` // the latest such part that is known
 
-	ByMembers int64 `json:"by_members,omitempty"` // of the searches and partial answers in [Log.Shared]
+	ByMembers int64 `json:"by_members,omitempty"` // of its uses, in [Log.Queries] and [Log.Shared]
 }
 
 func (q Question) frequency() int64 { return q.Searches + q.Reports + q.Partial }

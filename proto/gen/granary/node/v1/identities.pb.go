@@ -657,7 +657,9 @@ type PersonAccess struct {
 	// The token is not accepted, because the tenant requires SCIM and the person is no member.
 	NotProvisioned bool `protobuf:"varint,13,opt,name=not_provisioned,json=notProvisioned,proto3" json:"not_provisioned,omitempty"`
 	// With GetAccess.all_subjects: the present and former members whom the subject may mean.
-	Candidates    []*Person `protobuf:"bytes,14,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Candidates []*Person `protobuf:"bytes,14,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	// Set if what was stored under the subject before this time is an earlier member's.
+	SubjectSince  *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=subject_since,json=subjectSince,proto3" json:"subject_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +788,13 @@ func (x *PersonAccess) GetNotProvisioned() bool {
 func (x *PersonAccess) GetCandidates() []*Person {
 	if x != nil {
 		return x.Candidates
+	}
+	return nil
+}
+
+func (x *PersonAccess) GetSubjectSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SubjectSince
 	}
 	return nil
 }
@@ -980,7 +989,7 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\rrefresh_token\x18\x02 \x01(\tB\x03\x80\x01\x01R\frefreshToken\x12A\n" +
 	"\fconfirmation\x18\x03 \x01(\v2\x1d.granary.node.v1.ConfirmationR\fconfirmation\x12\x1a\n" +
 	"\brejected\x18\x04 \x01(\bR\brejected\x12\x14\n" +
-	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xef\x03\n" +
+	"\x05trial\x18\x05 \x01(\bR\x05trial\"\xb0\x04\n" +
 	"\fPersonAccess\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12 \n" +
@@ -998,7 +1007,8 @@ const file_granary_node_v1_identities_proto_rawDesc = "" +
 	"\x0fnot_provisioned\x18\r \x01(\bR\x0enotProvisioned\x127\n" +
 	"\n" +
 	"candidates\x18\x0e \x03(\v2\x17.granary.node.v1.PersonR\n" +
-	"candidates\"\xa3\x01\n" +
+	"candidates\x12?\n" +
+	"\rsubject_since\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\fsubjectSince\"\xa3\x01\n" +
 	"\x06Person\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12;\n" +
@@ -1052,15 +1062,16 @@ var file_granary_node_v1_identities_proto_depIdxs = []int32{
 	13, // 8: granary.node.v1.RecheckTurn.provider:type_name -> granary.v1.IdentityProvider
 	1,  // 9: granary.node.v1.FinishRecheck.confirmation:type_name -> granary.node.v1.Confirmation
 	9,  // 10: granary.node.v1.PersonAccess.candidates:type_name -> granary.node.v1.Person
-	11, // 11: granary.node.v1.Person.remove_time:type_name -> google.protobuf.Timestamp
-	10, // 12: granary.node.v1.Person.claims:type_name -> granary.node.v1.Claim
-	11, // 13: granary.node.v1.Claim.since:type_name -> google.protobuf.Timestamp
-	11, // 14: granary.node.v1.Claim.until:type_name -> google.protobuf.Timestamp
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	11, // 11: granary.node.v1.PersonAccess.subject_since:type_name -> google.protobuf.Timestamp
+	11, // 12: granary.node.v1.Person.remove_time:type_name -> google.protobuf.Timestamp
+	10, // 13: granary.node.v1.Person.claims:type_name -> granary.node.v1.Claim
+	11, // 14: granary.node.v1.Claim.since:type_name -> google.protobuf.Timestamp
+	11, // 15: granary.node.v1.Claim.until:type_name -> google.protobuf.Timestamp
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_identities_proto_init() }
