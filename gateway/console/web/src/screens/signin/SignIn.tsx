@@ -1,19 +1,20 @@
 import { Alert, Anchor, Box, Button, Code, Divider, Paper, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import { type ReactNode, useState } from "react";
+import { lazy, type ReactNode, Suspense, useState } from "react";
 import { useLocation } from "wouter";
 import type { Issuer, Login } from "../../api/oidc";
 import { type Kind, notice } from "../../api/session";
 import { useValue } from "../../api/value";
 import { Page } from "../../ui/Page";
-import { ErrorAlert } from "../../ui/QueryResult";
+import { ErrorAlert, Spinner } from "../../ui/QueryResult";
 import { buildQuery } from "../../ui/urlParams";
 import { fetchSignInMethods, rememberedTenant, signInWith, useSignInMethods } from "./methods";
 import { PasswordSignIn } from "./PasswordForms";
 import { attemptWithPassword, beginAttempt } from "./passwordSessions";
-import { SecondStep } from "./SecondStep";
 import { TenantSignOn } from "./TenantSignOn";
 import { TokenFile } from "./TokenFile";
+
+const SecondStep = lazy(async () => ({ default: (await import("./SecondStep")).SecondStep }));
 
 const headings = {
   tenant: { title: "Sign in", about: "Search your documents, and manage your knowledge bases." },
@@ -54,7 +55,9 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
   if (enterPassword.data) {
     return (
       <Box maw={480} mx="auto" mt="4vh">
-        <SecondStep {...enterPassword.data} onBack={enterPassword.reset} />
+        <Suspense fallback={<Spinner />}>
+          <SecondStep {...enterPassword.data} onBack={enterPassword.reset} />
+        </Suspense>
       </Box>
     );
   }

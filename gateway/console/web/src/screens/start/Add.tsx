@@ -8,10 +8,12 @@ import { api, invalidate } from "../../api/calls";
 import { count } from "../../ui/format";
 import { DropZone } from "../documents/DropZone";
 import type { PickedFile, PickResult } from "../documents/filePicker";
-import { smallFileBatches, upload, uploadBatch } from "../documents/upload";
 import { isSample, sample } from "./sample";
 
 const Placement = lazy(() => import("./Placement"));
+
+/** The first screen does not wait for the code that uploads. */
+const loadUploader = () => import("../documents/upload");
 
 /** The onboarding knowledge base, which is created with its first document. */
 export interface OnboardingKb {
@@ -75,6 +77,7 @@ async function addAll(
     const sending = `Uploading ${picked.path} (${i + 1} of ${files.length})`;
     onStatus(sending);
     try {
+      const { upload } = await loadUploader();
       await upload(place.kb, picked, { onProgress: (share) => onStatus(`${sending}: ${Math.round(100 * share)}%`) });
     } catch (error) {
       onProblem(`${picked.path}: ${describeError(error)}`);
@@ -95,6 +98,8 @@ async function addAll(
 
 /** Uploads small files in batches, and returns the files that are left to send by themselves. */
 async function addSmallFiles(kb: string, files: PickedFile[], onStatus: (text: string) => void): Promise<PickedFile[]> {
+  const { smallFileBatches, uploadBatch } = await loadUploader();
+
   let left = files;
   for (const batch of smallFileBatches(files)) {
     onStatus(`Uploading files (${files.length - left.length + batch.length} of ${files.length})`);
