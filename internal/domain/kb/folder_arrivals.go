@@ -43,18 +43,19 @@ func (f *Folders) FollowFiles(a Announcement, canShare bool) (Following, error) 
 		return Following{}, err
 	}
 	found := f.matchArrivals(a)
-	if len(found.matches) == 0 {
+	if len(found.files) == 0 {
 		return Following{}, nil
 	}
 
 	fl := f.newFollower(canShare)
 	fl.arriving, fl.matches = found.files, found.matches
-	return fl.follow(found.matches.moves(func(from, to string, files int) (FolderMove, bool) {
+	moves := found.matches.moves(func(from, to string, files int) (FolderMove, bool) {
 		if move, ok := found.judge(fl, from, to, files); ok {
 			return move, true
 		}
 		return found.judgeChanged(fl, from, to, files)
-	}))
+	})
+	return fl.follow(append(moves, found.findTwins(fl)...))
 }
 
 func (f *Folders) matchArrivals(a Announcement) arrivals {

@@ -78,7 +78,9 @@ func TestWhenARuleFollowsFiles_M10(t *testing.T) {
 		{"grown tree", tree, editor, "/n/a/x /n/a/y /n/a/1 /n/a/2 /n/a/3 /n/a/hr/p", "", "/n/a/hr"},
 		{"tree with one open file", "/a/x /a/hr/p", editor, "/n/a/x /n/a/hr/p", "", "/n/a/hr"},
 		{"edited tree of another name", tree + " /a/v /a/w", editor, "/b/x /b/y /b/v=1 /b/w=2 /b/hr/p", "", "/b/hr"},
+		{"tree that has both paths already", tree + " /b/x /b/y", editor, "/b/hr/p", "", "/b/hr"},
 
+		{"namesake in another tree", tree + " /b/x /b/m /b/n", editor, "/b/hr/p", "", ""},
 		{"same name, and a shared licence", tree + " /a/licence", editor, "/n/a/licence /n/a/m /n/a/hr/r", "", ""},
 		{"shared licence", "/a/licence /a/hr/p", editor, "/b/licence /b/hr/r", "", ""},
 		{"shared empty files", "/a/x= /a/y= /a/hr/p", editor, "/b/x= /b/y= /b/hr/r", "", ""},
