@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/kbgrain"
 	"granary.dev/granary/actors/kbimages"
 	"granary.dev/granary/actors/kbindex"
+	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/offload"
@@ -262,6 +263,9 @@ func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
 func (g *Grains) ParseAttachment(ctx context.Context, u attachment.Upload) (*attachment.File, error) {
 	return g.pipeline.ParseAttachment(ctx, u)
 }
+
+// AttachedTables runs SQL over a question's spreadsheets on this node.
+func (g *Grains) AttachedTables() kbtables.Attached { return kbtables.Attached{Engine: g.cfg.Tables} }
 
 // EmbeddingQueries wraps the asker of a cluster's gateway, so that queries are embedded on this node and
 // not on the owner of the knowledge base.

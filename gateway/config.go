@@ -131,8 +131,9 @@ type TenantAPI struct {
 	OnConsumption storeapi.ConsumptionFunc
 	// Conversations is required with Answers or TenantLLMs.
 	Conversations service.Conversations
-	// ParseAttachment is required with Answers or TenantLLMs.
+	// ParseAttachment and AttachedTables are required with Answers or TenantLLMs.
 	ParseAttachment answers.AttachmentParser
+	AttachedTables  answers.AttachedTables
 
 	// Receipts reads erasure receipts, and may be nil. ReceiptKey verifies them.
 	Receipts   tenancy.Receipts

@@ -164,6 +164,7 @@ func (g *Gateway) apiServer() *connect.Server {
 		Answers:         g.cfg.Answers,
 		TenantLLMs:      g.cfg.TenantLLMs,
 		ParseAttachment: g.cfg.ParseAttachment,
+		AttachedTables:  g.cfg.AttachedTables,
 		AnswersAtOnce:   g.cfg.AnswersAtOnce,
 		OnConsumption:   g.cfg.OnConsumption,
 		Conversations:   g.cfg.Conversations,

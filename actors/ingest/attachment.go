@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/tablequery"
 	"granary.dev/granary/internal/pipeline/transcript"
 )
 
@@ -53,11 +54,22 @@ func (p *Pipeline) ParseAttachment(ctx context.Context, u attachment.Upload) (*a
 	for _, w := range wire.TruncateAll(parsed.Warnings) {
 		warnings = append(warnings, adviceForAttachment(w))
 	}
-	if !slices.ContainsFunc(chunks, hasText) {
-		return nil, unreadableAttachment(u, strings.Join(slices.Insert(warnings, 0, "it has no text"), "; "))
+	file := &attachment.File{Name: u.Name, MediaType: parsed.MediaType, Warnings: warnings}
+
+	// The text of a picture is still worth reading if the picture cannot be rendered.
+	image, err := p.renderUpload(slot.Context(), u, parsed, slot)
+	file.Image, file.Table = image, tableOf(u, parsed)
+
+	switch {
+	case slices.ContainsFunc(chunks, hasText):
+	case err != nil:
+		return nil, attachmentError(u, err)
+	case image != nil:
+		return onlyImage(file, parsed.Pages), nil
+	default:
+		return nil, unreadableAttachment(u, strings.Join(slices.Insert(warnings, 0, whyNoText(parsed)), "; "))
 	}
 
-	file := &attachment.File{Name: u.Name, MediaType: parsed.MediaType, Warnings: warnings}
 	for _, c := range chunks {
 		file.Chunks = append(file.Chunks, attachment.Chunk{
 			Text:     c.Text,
@@ -70,7 +82,20 @@ func (p *Pipeline) ParseAttachment(ctx context.Context, u attachment.Upload) (*a
 	return file, nil
 }
 
-// hasText reports whether a chunk has more than the marker of a picture, which the LLM does not see.
+// tableOf returns the upload if SQL can read it.
+func tableOf(u attachment.Upload, parsed *pipeline.Parsed) *attachment.Table {
+	if !slices.Contains(tablequery.FileTypes, parsed.MediaType) {
+		return nil
+	}
+
+	table := &attachment.Table{MediaType: parsed.MediaType, Data: u.Content}
+	if _, parameters, ok := strings.Cut(u.MediaType, ";"); ok { // such as the charset
+		table.MediaType += ";" + parameters
+	}
+	return table
+}
+
+// hasText reports whether a chunk has more than the marker of a picture.
 func hasText(c pipeline.Chunk) bool { return strings.TrimSpace(c.Text) != pipeline.FigureMarker }
 
 // adviceForAttachment adapts a parser's message, which is written for stored documents.
@@ -81,15 +106,9 @@ func adviceForAttachment(message string) string {
 // parseUpload refuses a long scan as soon as its first pages show that it is one.
 func (p *Pipeline) parseUpload(ctx context.Context, u attachment.Upload, slot *sched.Slot) (*pipeline.Parsed, error) {
 	parse := func(plan pipeline.ScanPlan) (*pipeline.Parsed, error) {
-		return p.Parser.Parse(ctx, ParseRequest{
-			Tenant:    u.Tenant,
-			Name:      u.Name,
-			MediaType: u.MediaType,
-			Body:      bytes.NewReader(u.Content),
-			Size:      int64(len(u.Content)),
-			Yield:     slot.Yield,
-			Scan:      plan,
-		})
+		request := requestFor(u, slot)
+		request.Scan = plan
+		return p.Parser.Parse(ctx, request)
 	}
 
 	parsed, err := parse(pipeline.ScanPlan{MaySplit: true})
@@ -103,6 +122,17 @@ func (p *Pipeline) parseUpload(ctx context.Context, u attachment.Upload, slot *s
 			With("limit", fmt.Sprint(maxAttachedScanPages))
 	}
 	return parse(pipeline.ScanPlan{Known: parsed.ScanPart.ScanReadings})
+}
+
+func requestFor(u attachment.Upload, slot *sched.Slot) ParseRequest {
+	return ParseRequest{
+		Tenant:    u.Tenant,
+		Name:      u.Name,
+		MediaType: u.MediaType,
+		Body:      bytes.NewReader(u.Content),
+		Size:      int64(len(u.Content)),
+		Yield:     slot.Yield,
+	}
 }
 
 func attachmentError(u attachment.Upload, err error) error {

@@ -17,8 +17,8 @@ import (
 	"unicode"
 
 	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/tablequery"
 )
 
@@ -34,6 +34,8 @@ type entry struct {
 	name  string
 	file  *file  // nil for records
 	batch string // of records; "" for [documentsTable]
+
+	attached *attachment.File // in place of file, see [Attached]
 
 	rows, unready int  // documents that are searchable, and that are not
 	isHit         bool // it has one of the documents that a question found
@@ -57,10 +59,8 @@ type file struct {
 	isOutdated                bool // there is a newer version
 }
 
-var spreadsheetTypes = []string{core.TypeCSV, core.TypeTSV, core.TypeXLSX, core.TypeXLSB, core.TypeXLS, core.TypeODS}
-
 func isSpreadsheet(d *kb.Document) bool {
-	return d.Live != nil && slices.Contains(spreadsheetTypes, d.Live.MediaType)
+	return d.Live != nil && slices.Contains(tablequery.FileTypes, d.Live.MediaType)
 }
 
 // batchOf returns the table of a record, or "" for any other document.

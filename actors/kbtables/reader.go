@@ -155,11 +155,7 @@ func (r *Reader) Query(ctx context.Context, req *granaryv1.QueryTablesRequest) (
 
 	l := &loader{Reader: r, entries: named, sourceBytes: maxSourceBytes}
 	l.columns, l.allColumns = statement.Columns()
-	found, err := r.run(ctx, tablequery.Request{
-		SQL:     req.GetSql(),
-		MaxRows: int(cmp.Or(req.GetMaxRows(), defaultMaxRows)),
-		Timeout: queryTime,
-	}, l)
+	found, err := r.run(ctx, queryOf(req), l)
 	if err != nil {
 		return nil, err
 	}
@@ -170,19 +166,33 @@ func (r *Reader) Query(ctx context.Context, req *granaryv1.QueryTablesRequest) (
 	warnings, remarks := notesOnRelated(named, keep(entries, func(e *entry) bool { return !statement.Names(e.name) }))
 	warnings = append(warnings, notesOn(named, statement.MayRead)...)
 
+	out := resultProto(found)
+	out.Notes = slices.Concat(warnings, found.Notes, remarks)
+	out.Warnings = slices.Concat(warnings, found.Warnings)
+	out.Documents, out.DocumentCount = l.listed, int64(l.count)
+	return out, nil
+}
+
+func queryOf(req *granaryv1.QueryTablesRequest) tablequery.Request {
+	return tablequery.Request{
+		SQL:     req.GetSql(),
+		MaxRows: int(cmp.Or(req.GetMaxRows(), defaultMaxRows)),
+		Timeout: queryTime,
+	}
+}
+
+func resultProto(found *tablequery.Response) *granaryv1.QueryTablesResponse {
 	out := &granaryv1.QueryTablesResponse{
-		Columns:       found.Columns,
-		Rows:          rowsProto(found.Rows),
-		RowCount:      int64(found.RowCount),
-		Notes:         slices.Concat(warnings, found.Notes, remarks),
-		Warnings:      slices.Concat(warnings, found.Warnings),
-		Documents:     l.listed,
-		DocumentCount: int64(l.count),
+		Columns:  found.Columns,
+		Rows:     rowsProto(found.Rows),
+		RowCount: int64(found.RowCount),
+		Notes:    found.Notes,
+		Warnings: found.Warnings,
 	}
 	for _, t := range found.Tables {
 		out.Tables = append(out.Tables, tableProto(t))
 	}
-	return out, nil
+	return out
 }
 
 func (r *Reader) run(ctx context.Context, req tablequery.Request, l *loader) (*tablequery.Response, error) {

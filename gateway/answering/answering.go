@@ -22,6 +22,7 @@ import (
 // Backend reads as the caller.
 type Backend interface {
 	evidence.API
+	AttachedTables
 
 	// SearchQuestion returns the hits of the question itself, with their neighbours. Among several knowledge bases, it uses
 	// the settings of the first that can answer, which it lists first.

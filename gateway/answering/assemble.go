@@ -28,6 +28,9 @@ type Context struct {
 	isLookup   bool  // see [reading.isLookup]
 	maxPrompt  int   // see [prompts.Question.MaxPrompt]
 	unattached unattached
+
+	calculated  calculation
+	dividesRows bool // see [prompts.Question.DividesRows]
 }
 
 // Found returns the context as the API shows it: as the hits of a search.
@@ -83,7 +86,15 @@ func (j *Job) assemble(
 		j.expand(c, ranked, others)
 	}
 
-	c.Gaps = append(c.Gaps, j.Attachments.gaps()...)
+	switch {
+	case earlier != nil:
+		c.calculated = earlier.context.calculated
+	case c.HasAttachments:
+		c.calculated = j.calculateAttached(ctx, plan)
+	}
+	c.report(c.calculated.fallback)
+
+	c.Gaps = append(c.Gaps, j.Attachments.gaps(c.calculated)...)
 	if c.HasAttachments {
 		c.unattached = unattached{plan: plan, named: c.Hits[:c.Required], ranked: c.Hits[c.Required:], gaps: c.Gaps}
 		return c, j.attach(ctx, c)

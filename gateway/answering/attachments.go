@@ -84,11 +84,15 @@ func (a Attachments) outline() string {
 }
 
 // gaps returns what the files lack before any is chosen for a prompt.
-func (a Attachments) gaps() []string {
+func (a Attachments) gaps(calculated calculation) []string {
 	gaps := slices.Clone(a.Gaps)
 	for _, f := range a.Files {
-		if len(f.Warnings) > 0 {
-			gaps = append(gaps, fmt.Sprintf("About the attachment %q: %s.", f.Name, strings.Join(f.Warnings, "; ")))
+		warnings := f.Warnings
+		if slices.Contains(calculated.read, f) { // a query reads all rows, however few the text has
+			warnings = slices.DeleteFunc(slices.Clone(warnings), attachment.IsTruncation)
+		}
+		if len(warnings) > 0 {
+			gaps = append(gaps, fmt.Sprintf("About the attachment %q: %s.", f.Name, strings.Join(warnings, "; ")))
 		}
 	}
 	return gaps
@@ -120,16 +124,21 @@ func (j *Job) attach(ctx context.Context, c *Context) error {
 	plan, named, ranked := c.unattached.plan, c.unattached.named, c.unattached.ranked
 	c.clear()
 
+	// The note on rows takes room, so it is counted before it is known to be needed.
+	c.dividesRows = slices.ContainsFunc(j.Attachments.Files, hasRows)
 	q, configured := j.promptFor(c), j.LLM.Budget().Prompt
 	chosen := chooseReading(j.Attachments.Files, readingOptions{
 		room:      j.LLM.Room(q),
 		queries:   c.Queries,
 		page:      evidence.PageOf(q.Text, plan.Intent),
-		isLookup:  plan.IsLookup && c.earlier == nil && j.allowsSecondSearch(c),
+		isLookup:  plan.IsLookup && q.Text != prompts.FileQuestion && c.earlier == nil && j.allowsSecondSearch(c),
 		shrinkage: configured / cmp.Or(c.maxPrompt, configured),
+
+		calculated: c.calculated,
 	})
-	c.Gaps = slices.Concat(c.unattached.gaps, chosen.gaps)
-	c.isLookup = chosen.isLookup
+	divided := dividedTables(j.Attachments.Files, c.calculated, chosen.parts)
+	c.Gaps = slices.Concat(c.unattached.gaps, chosen.gaps, c.calculated.gaps(divided))
+	c.isLookup, c.dividesRows = chosen.isLookup, len(divided) > 0 || chosen.isAbridged
 
 	lacksNamed := false
 	for _, part := range chosen.parts {
@@ -195,6 +204,8 @@ func (j *Job) besideAttachments(c *Context, named, ranked, related []*v1.Hit) []
 // searchContent returns the passages of the knowledge base that resemble some text, with the best hit of each stretch
 // of it first. Its queries are the user's file, so the context does not list them.
 func (j *Job) searchContent(ctx context.Context, c *Context, part []*v1.Hit, searches int) ([]*v1.Hit, error) {
+	saysNothing := func(h *v1.Hit) bool { return isAttachedResult(h) || h.GetText() == figureMarker }
+	part = slices.DeleteFunc(slices.Clone(part), saysNothing)
 	searches = min(searches, maxContentSearchesPerPart, len(part))
 
 	var queries []string

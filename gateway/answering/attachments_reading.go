@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	"google.golang.org/protobuf/proto"
+
 	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/attachment"
@@ -19,7 +21,8 @@ import (
 const (
 	singlePercent = 75 // if they then fit into one prompt
 	partPercent   = 60
-	smallShare    = 5 // files with 1/smallShare in all are in every part, like a checklist beside a long contract
+	resultPercent = 40 // at most, for the result of a query over them
+	smallShare    = 5  // files with 1/smallShare in all are in every part, like a checklist beside a long contract
 )
 
 // maxShrinkage bounds the extra calls that make up for smaller prompts after an overflow.
@@ -30,6 +33,8 @@ type reading struct {
 	parts    [][]*v1.Hit // one for each call
 	gaps     []string
 	isLookup bool // it has only the best matches, although more could be read
+
+	isAbridged bool // it has only some rows of a table that was calculated
 }
 
 type readingOptions struct {
@@ -38,23 +43,41 @@ type readingOptions struct {
 	page      int32 // that the question names, or 0
 	isLookup  bool  // one part is enough
 	shrinkage int   // how many times smaller than configured the prompts are, or 0
+
+	calculated calculation
 }
 
 // chooseReading divides some files into parts. If they are too long for that, it keeps what matches the queries best.
 func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
-	var small, long []*v1.Hit
+	var result []*v1.Hit
+	if o.calculated.hit != nil {
+		result = []*v1.Hit{fitResult(o.calculated.hit, o.room*resultPercent/100, &out)}
+	}
+
+	var small, long, calculated []*v1.Hit
 	for _, f := range files {
-		if hits := hitsOf(f); promptBytesOf(small...)+promptBytesOf(hits...) <= o.room/smallShare {
+		switch hits := hitsOf(f); {
+		case promptBytesOf(small...)+promptBytesOf(hits...) <= o.room/smallShare:
 			small = append(small, hits...)
-		} else {
+		case slices.Contains(o.calculated.read, f):
+			calculated = append(calculated, hits...)
+		default:
 			long = append(long, hits...)
 		}
 	}
-	if all := slices.Concat(small, long); promptBytesOf(all...) <= o.room*singlePercent/100 {
-		return reading{parts: [][]*v1.Hit{all}}
+	small = slices.Concat(result, small)
+
+	// The result stands for the rows that do not fit. If they were read in parts, each part would answer again.
+	singleBytes := o.room * singlePercent / 100
+	if left := singleBytes - promptBytesOf(small...) - promptBytesOf(long...); promptBytesOf(calculated...) > max(left, 0) {
+		calculated, out.isAbridged = firstThatFit(rankPassages(calculated, o), min(left, o.room/smallShare)), true
+	}
+	if all := slices.Concat(small, calculated, long); len(long) == 0 || promptBytesOf(all...) <= singleBytes {
+		out.parts = [][]*v1.Hit{all}
+		return out
 	}
 
-	partBytes, maxParts := o.room*partPercent/100-promptBytesOf(small...), prompts.MaxParts
+	partBytes, maxParts := max(o.room*partPercent/100-promptBytesOf(small...), o.room/smallShare), prompts.MaxParts
 	maxParts *= min(max(o.shrinkage, 1), maxShrinkage)
 	if out.isLookup = o.isLookup; o.isLookup {
 		maxParts = 1
@@ -66,13 +89,36 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 
 		// No passage is cut, so how many of them fit shows only when they are divided.
 		count := sort.Search(len(best), func(last int) bool { return len(divide(best[:last+1], partBytes)) > maxParts })
-		parts, out.gaps = divide(best[:count], partBytes), describeOmissions(files, best[count:], !o.isLookup)
+		parts = divide(best[:count], partBytes)
+		out.gaps = append(out.gaps, describeOmissions(files, best[count:], !o.isLookup)...)
 	}
 
 	for _, part := range parts {
 		out.parts = append(out.parts, slices.Concat(small, part))
 	}
 	return out
+}
+
+// fitResult cuts a long result between its rows, so that it leaves room for the files.
+func fitResult(result *v1.Hit, maxBytes int, out *reading) *v1.Hit {
+	if len(result.GetText()) <= maxBytes {
+		return result
+	}
+	out.gaps = append(out.gaps, "Only the beginning of a long calculation was read.")
+
+	text := clip.Bytes(result.GetText(), maxBytes)
+	result = proto.CloneOf(result)
+	result.Text = text[:strings.LastIndexByte(text, '\n')+1] + "[The rest is not shown.]"
+	return result
+}
+
+func firstThatFit(hits []*v1.Hit, maxBytes int) []*v1.Hit {
+	for i, h := range hits {
+		if maxBytes -= promptBytesOf(h); maxBytes < 0 {
+			return hits[:i]
+		}
+	}
+	return hits
 }
 
 func hitsOf(f *attachment.File) []*v1.Hit {

@@ -56,9 +56,9 @@ func TestL11_ALongFileKeepsWhatTheQuestionNames(t *testing.T) {
 
 func TestL11_ATruncatedFileSaysSo(t *testing.T) {
 	file := fileOf("manual", 100)
-	file.Truncate(file.Size() / 4)
+	file.Truncate(file.TextSize() / 4)
 
-	gaps := Attachments{Files: []*attachment.File{file}}.gaps()
+	gaps := Attachments{Files: []*attachment.File{file}}.gaps(calculation{})
 	if len(file.Chunks) != 25 || len(gaps) != 1 ||
 		!strings.Contains(gaps[0], "75% of it was left out, starting on page 26") {
 		t.Errorf("%d chunks, and the gaps %q", len(file.Chunks), gaps)
@@ -67,7 +67,7 @@ func TestL11_ATruncatedFileSaysSo(t *testing.T) {
 
 func TestL11_AShortFileLeavesItsRoomToALongOne(t *testing.T) {
 	long, short := fileOf("manual", 200), fileOf("note", 2)
-	room := long.Size() / 2
+	room := long.TextSize() / 2
 	attachment.TruncateAll([]*attachment.File{long}, room)
 	attachment.TruncateAll([]*attachment.File{long, short}, room)
 

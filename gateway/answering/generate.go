@@ -60,6 +60,7 @@ func (j *Job) generate(ctx context.Context, d *draft, q prompts.Question, out *d
 		return llm.APIError(err)
 	}
 
+	c.Gaps = append(c.Gaps, j.Attachments.describeUnseen(c.Hits, end.Images)...)
 	d.conclude(end)
 	return nil
 }
@@ -94,6 +95,7 @@ func (d *draft) conclude(end prompts.End) {
 	c := d.context
 	c.report(end.Fallback)
 	c.report(end.ImageFallback)
+	c.report(end.ConclusionFallback)
 	if end.Unread > 0 {
 		c.Gaps = append(c.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.",
 			end.Unread, c.Required))

@@ -26,6 +26,8 @@ func (j *Job) promptFor(c *Context) prompts.Question {
 		}
 	}
 	j.Attachments.markEarlier(q.Passages)
+	q.Figures = j.Attachments.withImages(q.Figures, c.Hits)
+	q.DividesRows = c.dividesRows
 
 	q.MaySearchAgain = j.allowsSecondSearch(c)
 	if c.earlier == nil {
@@ -111,6 +113,9 @@ func passageOf(h *v1.Hit, question string) answercheck.Passage {
 	p.IsFigure = h.GetFigure() != nil
 	p.IsVerified = h.GetVerified()
 	p.IsAttached = h.GetAttachment() != ""
+	if isAttachedResult(h) {
+		p.Document = "" // it is no piece of the file
+	}
 	p.FromTool = p.Document == ""
 	return p
 }

@@ -53,7 +53,11 @@ const (
 	sqlAttempts = 2
 )
 
-const someRowsGap = "Only some rows of the tables were read. A count or total is exact only if it cites the summary of tables."
+const (
+	someRowsGap = "Only some rows of the tables were read. " +
+		"A count or total is exact only if it cites the summary of tables."
+	firstRowsGap = "The result of the calculation is long, so the answer uses only its first rows."
+)
 
 // Calculate adds the result of a query if the question needs all rows of a table. If no query succeeds, it adds
 // the table's counts and sums instead, and a gap.
@@ -62,7 +66,7 @@ func (e *Evidence) Calculate(ctx context.Context, question string, in Intent, b 
 	n := needsOf(question, in, e.now)
 	asksDay := len(n.periods) > 0 && slices.ContainsFunc(e.bestHits(), isSpreadsheet)
 
-	mayNeedRows := in.Count || asksDay || mayAggregate.MatchString(question)
+	mayNeedRows := asksDay || MayNeedAllRows(question, in)
 	if e.Summary || !mayNeedRows || aboutDocuments.MatchString(question) {
 		return
 	}
@@ -77,39 +81,56 @@ func (e *Evidence) Calculate(ctx context.Context, question string, in Intent, b 
 	}
 	summary := tools.DescribeTables(tables, b.Prompt/2)
 
+	writeUnlessText := func(description, failure string) (string, bool) {
+		sql, isNeeded := write(description, failure)
+		isGuess := sql == "" && failure == "" && n.count == nil
+		return sql, isNeeded && (!isGuess || !e.asksAboutText(n.question, tables))
+	}
+	run := func(sql string) (*tools.Result, error) { return e.runQuery(ctx, base, sql) }
+
+	switch result, isNeeded := RunSQL(ctx, summary.Text, writeUnlessText, run); {
+	case result != nil:
+		e.addTableResult(result)
+	case isNeeded:
+		summary.Warnings = tables.GetWarnings() // the answer now rests on its counts and sums
+		e.addTableResult(summary)
+		e.Gaps = append(e.Gaps, someRowsGap)
+	}
+}
+
+// RunSQL has the LLM write a query over the described tables, runs it, and has an invalid one corrected. It returns no
+// result if the question needs none, or if no query has succeeded.
+func RunSQL(
+	ctx context.Context,
+	tables string,
+	write SQLWriter,
+	run func(sql string) (*tools.Result, error),
+) (_ *tools.Result, isNeeded bool) {
 	failure := ""
 	for range sqlAttempts {
-		sql, isNeeded := write(summary.Text, failure)
-		if !isNeeded {
-			return
-		}
-		if isGuess := sql == "" && failure == "" && n.count == nil; isGuess && e.asksAboutText(n.question, tables) {
-			return
-		}
-		if sql == "" {
-			break
+		sql, isNeeded := write(tables, failure)
+		if !isNeeded || sql == "" {
+			return nil, isNeeded
 		}
 
-		result, err := e.runQuery(ctx, base, sql)
+		result, err := run(sql)
 		if err == nil {
-			e.addTableResult(result)
 			if result.OmitsRows {
-				e.Gaps = append(
-					e.Gaps,
-					"The result of the calculation is long, so the answer uses only its first rows.",
-				)
+				result.Warnings = append(slices.Clone(result.Warnings), firstRowsGap)
 			}
-			return
+			return result, true
 		}
 		if !apierror.Is(err, apierror.ReasonSQLInvalid) {
 			break
 		}
 		failure = sql + "\n" + tools.Explain(ctx, err)
 	}
+	return nil, true
+}
 
-	summary.Warnings = tables.GetWarnings() // the answer now rests on its counts and sums
-	e.addTableResult(summary)
-	e.Gaps = append(e.Gaps, someRowsGap)
+// MayNeedAllRows reports whether a question may ask for a count, a total or a ranking.
+func MayNeedAllRows(question string, in Intent) bool {
+	return in.Count || mayAggregate.MatchString(question)
 }
 
 func (e *Evidence) runQuery(ctx context.Context, base, sql string) (*tools.Result, error) {
@@ -196,8 +217,11 @@ func mayBeRow(h *v1.Hit) bool {
 	return h.GetRecord() != nil || len(h.GetMetadata()) > 0 || isSpreadsheet(h)
 }
 
-func isSpreadsheet(h *v1.Hit) bool {
-	return spreadsheetType.MatchString(strings.ToLower(h.GetMediaType()))
+func isSpreadsheet(h *v1.Hit) bool { return IsSpreadsheet(h.GetMediaType()) }
+
+// IsSpreadsheet reports whether a media type is that of delimited text or a workbook.
+func IsSpreadsheet(mediaType string) bool {
+	return spreadsheetType.MatchString(strings.ToLower(mediaType))
 }
 
 // checkTables rejects what the question's own search could not have read.

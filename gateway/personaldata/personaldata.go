@@ -81,7 +81,7 @@ func conversationProto(c personal.Conversation) *v1.StoredConversation {
 		out.Turns = append(out.Turns, &v1.Turn{Question: question})
 	}
 	for _, f := range c.Attachments {
-		out.Attachments = append(out.Attachments, &v1.Attachment{Name: f.Name, Text: f.Text()})
+		out.Attachments = append(out.Attachments, &v1.Attachment{Name: f.Name, Text: f.Text(), Content: f.Content()})
 	}
 	return out
 }

@@ -34,8 +34,10 @@ const calculateAbout = "Filters, counts, sums, averages, groups and sorts all ro
 	"records with SQL. Use it for any total, count, ranking or comparison over rows, because a search finds only " +
 	"some of them. First call it without sql to get the tables with their columns, types and sample values.\n" + SQLRules
 
+// ResultRows is how many rows of a result a model gets, unless it asks for more.
+const ResultRows = 50
+
 const (
-	resultRows    = 50
 	maxResultRows = 500
 	tablesChars   = 12_000
 	cellChars     = 300
@@ -78,16 +80,16 @@ func (t *Set) Calculate(ctx context.Context, in Calculation) (*Result, error) {
 	found, err := t.Tables.QueryTables(ctx, &v1.QueryTablesRequest{
 		KnowledgeBase: base,
 		Sql:           sql,
-		MaxRows:       int32(capped(in.MaxRows, resultRows, maxResultRows)),
+		MaxRows:       int32(capped(in.MaxRows, ResultRows, maxResultRows)),
 	})
 	if err != nil {
 		return nil, err
 	}
-	return calculationResult(sql, found), nil
+	return CalculationResult(sql, found), nil
 }
 
-// calculationResult shows the query, what it read, and as many rows of its result as fit.
-func calculationResult(sql string, r *v1.QueryTablesResponse) *Result {
+// CalculationResult shows the query, what it read, and as many rows of its result as fit.
+func CalculationResult(sql string, r *v1.QueryTablesResponse) *Result {
 	var names, sizes []string
 	for _, t := range r.GetTables() {
 		names = append(names, t.GetName())

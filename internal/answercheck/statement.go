@@ -38,16 +38,25 @@ func (s Statement) RowsCiting(passage int) (lines []int32) {
 
 // Renumber adds offset to the numbers of the cited passages.
 func (s *Statement) Renumber(offset int) {
-	shift := func(passages []int) (out []int) {
-		for _, n := range passages {
-			out = append(out, n+offset)
+	s.ReplaceCitations(func(n int) []int { return []int{n + offset} })
+}
+
+// ReplaceCitations cites other passages in place of each one.
+func (s *Statement) ReplaceCitations(replacements func(passage int) []int) {
+	replace := func(passages []int) (out []int) {
+		for _, old := range passages {
+			for _, n := range replacements(old) {
+				if !slices.Contains(out, n) {
+					out = append(out, n)
+				}
+			}
 		}
 		return out
 	}
 
-	s.Passages = shift(s.Passages)
+	s.Passages = replace(s.Passages)
 	for i := range s.rows {
-		s.rows[i].passages = shift(s.rows[i].passages)
+		s.rows[i].passages = replace(s.rows[i].passages)
 	}
 }
 

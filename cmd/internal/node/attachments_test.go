@@ -107,7 +107,7 @@ func longContract(clauses int) []*v1.Attachment {
 	return []*v1.Attachment{{Name: "contract.md", Content: []byte(b.String() + "# Devices\n\n" + laptopClause)}}
 }
 
-// answer has ada ask with keyword search, and also returns the prompts that had passages.
+// answer has ada ask with keyword search, and also returns the prompts that had passages, without that of a conclusion.
 func (env attachmentEnv) answer(req *v1.AskRequest) (got streamedAnswer, prompts []string) {
 	env.Helper()
 	req.KnowledgeBase, req.RepeatFound = "handbook", true
@@ -119,7 +119,7 @@ func (env attachmentEnv) answer(req *v1.AskRequest) (got streamedAnswer, prompts
 	before := len(env.model.Requests())
 	got = ok(ask(env.Context(), env.ada, req))(env)
 	for _, r := range env.model.Requests()[before:] {
-		if strings.Contains(r.Prompt(), "end of the passages") {
+		if strings.Contains(r.Prompt(), "end of the passages") && !strings.Contains(r.Prompt(), ": finding in part") {
 			prompts = append(prompts, r.Prompt())
 		}
 	}

@@ -91,6 +91,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			Trail:          n.auditChain,
 
 			ParseAttachment: n.grains.ParseAttachment,
+			AttachedTables:  n.grains.AttachedTables(),
 		},
 		OperatorAPI: n.newOperatorAPI(),
 		HTTP: gateway.HTTP{

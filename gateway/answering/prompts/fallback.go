@@ -20,6 +20,7 @@ const (
 	noSecondSearch    = "There was no second search"
 	shorterPrompt     = "The prompt was shortened"
 	withoutImages     = "The figures were not sent as images"
+	noConclusion      = "The parts of the answer have no conclusion"
 )
 
 const (

@@ -30,6 +30,14 @@ type Figures struct {
 	Load func(ctx context.Context, passage int) (llm.Image, error)
 }
 
+// ImageSize returns the longest side of the pictures that the model gets, or 0 if it gets none.
+func (w *Writer) ImageSize() int {
+	if w.config.MaxImages == 0 {
+		return 0
+	}
+	return llm.ImageSize
+}
+
 // mayAnswerWithoutImages reports whether an answer that failed with err is worth a call without its images.
 // A model on a CPU can take longer to read them than the idle timeout allows.
 func mayAnswerWithoutImages(err error) bool {

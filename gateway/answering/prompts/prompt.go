@@ -44,11 +44,15 @@ type Question struct {
 
 	// MayLackRows means that the passages may be only some rows of a table, or some items of a list.
 	MayLackRows bool
+	// DividesRows means that a call has only some rows of an attached table.
+	DividesRows bool
 
 	Figures Figures // the model gets the best of them as images, up to [llm.Config.MaxImages]
 
 	offset    int  // how many passages before these earlier calls have read
 	hasImages bool // images go with the prompt
+
+	isConclusion bool // the passages are the statements of earlier calls
 
 	Instructions string // of the knowledge base's owner, and so part of the system message
 }
@@ -115,6 +119,18 @@ const attachmentNote = `Each passage whose number is followed by "attached" is f
 // earlierNote follows attachmentNote if the user has added a file to those of earlier questions.
 const earlierNote = `The question came with a new file, so "this" does not mean one that was "attached earlier". `
 
+// FileQuestion stands for the words of a user who has sent only files.
+const FileQuestion = "What should I know about this attachment?"
+
+// fileQuestionNote follows attachmentNote for a [FileQuestion].
+const fileQuestionNote = "The user has sent files without a question. If the earlier turns ask something about such " +
+	"files, answer that. Otherwise say briefly what the files contain, and add only what other passages say about " +
+	"just that. Write in the language of the earlier turns, or else of the files. "
+
+// dividedRowsNote precedes the reminder if the model might take some rows of an attached table for all of them.
+const dividedRowsNote = "You see only some rows of the attached tables. Never count, add up or rank those yourself: " +
+	"take such a figure only from a calculation, from the summary of tables, or from a row that states it. "
+
 // Shares of the prompt.
 const (
 	historyShare = 4 // history gets 1/historyShare of the prompt
@@ -155,6 +171,9 @@ func prompt(q Question, mark string, maxBytes int) (messages []llm.Message, pass
 
 	missing := missingLast
 	switch {
+	case q.isConclusion:
+		f.notes += conclusionNote
+		missing = missingElsewhere
 	case q.offset > 0 || passages < q.Required:
 		f.notes += partNote
 		missing = missingElsewhere
@@ -186,6 +205,12 @@ func (q Question) notes() (notes string) {
 	}
 	if q.Attachments != "" {
 		notes += attachmentNote
+	}
+	if q.Attachments != "" && q.Text == FileQuestion {
+		notes += fileQuestionNote
+	}
+	if q.DividesRows {
+		notes += dividedRowsNote
 	}
 	if slices.ContainsFunc(q.Passages, func(p answercheck.Passage) bool { return p.IsEarlier }) {
 		notes += earlierNote

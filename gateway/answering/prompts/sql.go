@@ -20,6 +20,14 @@ const sqlRules = `You write one SQL query that answers a question from all rows 
 - Otherwise reply with the query and nothing else.
 `
 
+// The rules for a question with attachments, whose tables are queried apart from those of the knowledge base.
+const (
+	attachedTablesRule = "\n- The tables are files that the user has attached. If the question is about something else, " +
+		"or checks the rows against rules that it does not state, reply NONE."
+	otherTablesRule = "\n- The user has also attached files, which are not among these tables. If the question is only " +
+		`about those, as "this file" or "this sheet" is, reply NONE.`
+)
+
 // maxFailureBytes is for a failed query with its error.
 const maxFailureBytes = 4 << 10
 
@@ -33,6 +41,8 @@ const (
 type SQLRequest struct {
 	Tables  string // their description
 	Failure string // the previous query with its error, or ""
+
+	AreAttached bool // the tables are those of the user's files
 }
 
 // SQL is the model's query. Without one, the question may still need it.
@@ -57,7 +67,15 @@ func (w *Writer) WriteSQL(ctx context.Context, q Question, req SQLRequest) SQL {
 			maxFailureBytes,
 		)
 	}
-	messages := llm.NewMessages(sqlRules+tools.SQLRules, prompt)
+
+	rules := sqlRules + tools.SQLRules
+	switch {
+	case req.AreAttached:
+		rules += attachedTablesRule
+	case q.Attachments != "":
+		rules += otherTablesRule
+	}
+	messages := llm.NewMessages(rules, prompt)
 
 	reply, isTruncated, err := w.askBriefly(ctx, w.sqlCall(), messages, q.Usage)
 

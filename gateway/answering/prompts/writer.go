@@ -42,8 +42,9 @@ type End struct {
 
 	Images []int // the passages whose pictures the model got, numbered from 1
 
-	Fallback      Fallback
-	ImageFallback Fallback
+	Fallback           Fallback
+	ImageFallback      Fallback
+	ConclusionFallback Fallback
 }
 
 // Budget returns how many bytes of passages the model reads in one call, and how many a question should require at most.
@@ -55,13 +56,15 @@ func (w *Writer) Budget() evidence.Budget {
 // Write generates an answer and passes each complete statement to emit. An error from emit stops
 // the answer and is returned. Other errors are an [OverflowError], or those of [llm.Client.Complete].
 //
-// Required passages that exceed the prompt are read in parts, each of which adds its statements.
+// Required passages that exceed the prompt are read in parts, each of which adds its statements. The parts of
+// attachments end with one conclusion.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.Statement) error) (End, error) {
 	q.Usage = cmp.Or(q.Usage, &llm.Usage{})
 	all := End{Refused: true, Partial: true}
 	checker, limit, before := q.newFigureChecker(), q.MaxTokens, q.Usage.Output
 	images := newImagePicker(q, w.config.MaxImages)
 
+	var found findings
 	previous, said := strings.Join(q.Begun, ""), make(repeats)
 	for parts := 1; ; parts++ {
 		separate := previous != ""
@@ -77,6 +80,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 				separate = false
 			}
 			previous = s.Text
+			found.add(s, parts)
 			return emit(s)
 		})
 		if err != nil {
@@ -98,11 +102,28 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(answercheck.St
 			Fallback:  cmp.Or(end.Fallback, all.Fallback),
 		}
 		q.MaxTokens = limit - int(q.Usage.Output-before)
-		if all.Unread == 0 || parts == q.maxCalls() || limit > 0 && q.MaxTokens <= 0 || !q.Usage.Allows(1) {
-			all.Images = images.sent
-			all.ImageFallback = w.reportImages(ctx, images)
-			return all, nil
+		isSpent := limit > 0 && q.MaxTokens <= 0 || !q.Usage.Allows(1)
+		if all.Unread > 0 && parts < q.maxCalls() && !isSpent {
+			continue
 		}
+
+		all.Images = images.sent
+		all.ImageFallback = w.reportImages(ctx, images)
+		switch {
+		case parts == 1 || len(q.PartEnds) == 0 || len(found) == 0:
+		case isSpent || all.Unread > 0: // a verdict on some of the parts would pass for one on all
+			all.ConclusionFallback = Fallback{Message: noConclusion + ", because a limit was reached.", Partial: true}
+		default:
+			all.ConclusionFallback, err = w.conclude(ctx, q, found, func(s answercheck.Statement) error {
+				s.Unsupported = checker.Unsupported(s, 0)
+				if previous != "" {
+					s.StartParagraph(previous)
+					previous = ""
+				}
+				return emit(s)
+			})
+		}
+		return all, err
 	}
 }
 

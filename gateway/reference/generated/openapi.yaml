@@ -9101,8 +9101,6 @@ components:
           format: int64
     AskRequest:
       type: object
-      required:
-        - question
       properties:
         knowledgeBase:
           description: "Format: knowledgeBases/{id} or {id}. Required unless knowledgeBases is set."
@@ -9111,11 +9109,10 @@ components:
           maxLength: 78
         question:
           description: |-
-            The question to answer.
+            The question to answer. It may be empty if it has attachments: the answer then says what they contain.
 
             At most 8 KiB in UTF-8.
           type: string
-          minLength: 1
         vector:
           description: The embedding of the question, as in SearchRequest.
           type: array
@@ -9260,7 +9257,7 @@ components:
         attachments:
           description: |-
             Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
-            With store or conversationId, their text is kept for follow-ups. With replaceTurnId, the default is those
+            With store or conversationId, they are kept for follow-ups. With replaceTurnId, the default is those
             of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
             while the files are parsed, also before the turnId of a background answer.
           type: array
@@ -9358,6 +9355,9 @@ components:
           description: |-
             If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
             for the files of earlier turns, which a caller that keeps the history sends again.
+          type: boolean
+        current:
+          description: "With bestEffort: the file came with this question, and not with an earlier turn."
           type: boolean
     AuditErasure:
       description: A journal that was erased up to a sequence number.
@@ -21493,7 +21493,7 @@ components:
           description: Set if the user has renamed it.
           type: string
         attachments:
-          description: The names and the extracted text of its attachments.
+          description: The names and the extracted text of its attachments. A kept spreadsheet or picture also has content.
           type: array
           items:
             $ref: "#/components/schemas/Attachment"

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/gateway/answering"
+	"granary.dev/granary/gateway/answering/prompts"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
@@ -42,6 +43,9 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if len(req.GetKnowledgeBases()) == 0 {
 		req.KnowledgeBase = rpc.KnowledgeBasesPrefix + id
 	}
+	if err := supplyQuestion(req); err != nil {
+		return err
+	}
 	if _, err := evidence.Now(req); err != nil {
 		return err
 	}
@@ -71,17 +75,20 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 
 	// Front ends resend their files with a mere thanks, which needs no parsing unless they are to be kept.
 	isKept := req.GetStore() || req.GetConversationId() != ""
-	reply, hasFiles := answering.CourtesyReply(req.GetQuestion()), slices.ContainsFunc(req.GetAttachments(), isRequired)
+	reply, hasFiles := answering.CourtesyReply(req.GetQuestion()), slices.ContainsFunc(req.GetAttachments(), isCurrent)
 	if reply != "" && !hasFiles && !isKept {
 		req.Attachments = nil
 	}
 
-	attached, err := s.takeAttachments(ctx, req, send)
+	attached, err := s.takeAttachments(ctx, req, llm.LLM, send)
 	if err != nil {
 		return err
 	}
+	if hasFiles && attached.Own == 0 && req.GetQuestion() == prompts.FileQuestion {
+		return s.sendCourtesy(ctx, req, nothingReadReply, attached.Gaps, send)
+	}
 	if reply != "" && len(assistants) > 0 && len(attached.Files) == 0 {
-		return s.sendCourtesy(ctx, req, reply, send)
+		return s.sendCourtesy(ctx, req, reply, attached.Gaps, send)
 	}
 
 	req.AnnouncedLog = s.chooseLog(ctx, req)

@@ -27,10 +27,33 @@ const (
 	maxAttachmentBytesPerUser    = 100 << 20
 
 	// maxRecalledBytes is how much of earlier questions' files a follow-up loads.
-	maxRecalledBytes = 2 * attachment.MaxTextBytes
+	maxRecalledBytes = 2 * (attachment.MaxTextBytes + attachment.MaxKeptContentBytes)
 )
 
 func (b *base) attachments(ctx context.Context) attachment.Store { return b.history(ctx).Attachments() }
+
+// chooseKept decides whether follow-ups get the spreadsheets and pictures of some files, and checks the room for
+// the rest. Where only the text fits, the question is still answered from all of them.
+func (s answers) chooseKept(ctx context.Context, req *v1.AskRequest, files []*attachment.File) error {
+	bytesLeft, hasContent := attachment.MaxKeptContentBytes, false
+	for _, f := range files {
+		size := len(f.Content())
+		if f.KeepsOnlyText = size > bytesLeft || !s.Allows(kb.FeatureAttachmentContent); !f.KeepsOnlyText {
+			bytesLeft -= size
+			hasContent = hasContent || size > 0
+		}
+	}
+
+	err := s.checkRoom(ctx, req, attachment.AsKept(files))
+	if !hasContent || !apierror.Is(err, apierror.ReasonStorageLimit) {
+		return err
+	}
+
+	for _, f := range files {
+		f.KeepsOnlyText = true
+	}
+	return s.checkRoom(ctx, req, attachment.AsKept(files))
+}
 
 // checkRoom refuses files that the request would keep beyond a quota. They get only the storage that documents leave
 // free, and reserve none, so that viewers cannot keep editors from uploading.
@@ -58,7 +81,7 @@ func (s answers) checkRoom(ctx context.Context, req *v1.AskRequest, files []*att
 		}
 		if own.Questions >= maxQuestionsWithFilesPerUser || own.Bytes+added > maxAttachmentBytesPerUser {
 			return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonStorageLimit,
-				"A user can keep the attachments of %d questions, with %d MiB of text. Delete a conversation first.",
+				"A user can keep the attachments of %d questions, with %d MiB. Delete a conversation first.",
 				maxQuestionsWithFilesPerUser, maxAttachmentBytesPerUser>>20)
 		}
 	}

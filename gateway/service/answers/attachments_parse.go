@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"granary.dev/granary/gateway/admission"
@@ -32,10 +34,11 @@ const (
 )
 
 // takeAttachments parses the files of a request, and removes them from it. That happens before the question is saved or
-// queued, so a bad file leaves nothing behind, and a waiting question holds only text.
+// queued, so a bad file leaves nothing behind, and a waiting question holds only what the answer reads.
 func (s answers) takeAttachments(
 	ctx context.Context,
 	req *v1.AskRequest,
+	model *answering.LLM,
 	send func(*v1.AskResponse) error,
 ) (out answering.Attachments, err error) {
 	uploads := req.GetAttachments()
@@ -51,9 +54,9 @@ func (s answers) takeAttachments(
 		defer llm.StartHeartbeat(beating)()
 	}
 
-	out, err = s.parseAttachments(ctx, req, uploads)
+	out, err = s.parseAttachments(ctx, req, uploads, model.ImageSize())
 	if refusal, ok := errors.AsType[*apierror.Error](err); ok && !slices.ContainsFunc(uploads, isRequired) {
-		out, err = answering.Attachments{Gaps: []string{"The attachments were left out. " + refusal.Message}}, nil
+		out, err = answering.Attachments{Gaps: []string{describeLeftOut(uploads, refusal)}}, nil
 	}
 
 	if _, _, _, isOfAdapter := inprocess.Caller(ctx); !isOfAdapter { // an adapter still has its copy
@@ -64,25 +67,40 @@ func (s answers) takeAttachments(
 
 func isRequired(a *v1.Attachment) bool { return !a.GetBestEffort() }
 
+// isCurrent reports whether a file came with the question itself, and not with an earlier turn.
+func isCurrent(a *v1.Attachment) bool { return isRequired(a) || a.GetCurrent() }
+
+func nameOf(a *v1.Attachment) string { return cmp.Or(singleLine(a.GetName()), "attachment") }
+
+// describeLeftOut names the files that are not read for one reason.
+func describeLeftOut(uploads []*v1.Attachment, why *apierror.Error) string {
+	var names []string
+	for _, a := range uploads[:min(len(uploads), attachment.MaxFiles)] {
+		names = append(names, strconv.Quote(nameOf(a)))
+	}
+	if more := len(uploads) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return "These attachments were left out: " + strings.Join(names, ", ") + ". " + why.Message
+}
+
 func (s answers) parseAttachments(
 	ctx context.Context,
 	req *v1.AskRequest,
 	uploads []*v1.Attachment,
+	imageSize int,
 ) (out answering.Attachments, err error) {
 	if caller.FromContext(ctx).Principal.Public != nil {
 		return out, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"A public key cannot attach files.")
 	}
 
-	chosen, err := withinLimits(uploads)
+	chosen, excess, err := withinLimits(uploads)
 	if err != nil {
 		return out, err
 	}
-	if n := len(uploads) - len(chosen); n > 0 {
-		out.Gaps = append(
-			out.Gaps,
-			fmt.Sprintf("%d of the attachments were left out. %s", n, attachment.TooLargeError().Message),
-		)
+	if len(excess) > 0 {
+		out.Gaps = append(out.Gaps, describeLeftOut(excess, attachment.TooLargeError()))
 	}
 
 	limits, err := s.readLimits(ctx)
@@ -93,7 +111,7 @@ func (s answers) parseAttachments(
 	parsing, cancel := context.WithTimeout(ctx, maxParseTime)
 	defer cancel()
 	for _, a := range chosen {
-		file, err := s.parseAttachment(parsing, a, limits)
+		file, err := s.parseAttachment(parsing, a, limits, imageSize)
 		if err != nil && parsing.Err() != nil && ctx.Err() == nil {
 			err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonAttachmentTooLarge,
 				"The attachment %q was not read within %.0f minutes.", a.GetName(), maxParseTime.Minutes())
@@ -102,21 +120,24 @@ func (s answers) parseAttachments(
 		switch refusal, isRefused := errors.AsType[*apierror.Error](err); {
 		case isRefused && a.GetBestEffort():
 			out.Gaps = append(out.Gaps, refusal.Message)
+		case err != nil && a.GetBestEffort() && ctx.Err() == nil:
+			s.Log.WarnContext(ctx, "failed to parse an attachment", "error", err)
+			out.Gaps = append(out.Gaps, fmt.Sprintf("The attachment %q cannot be read at the moment.", nameOf(a)))
 		case err != nil:
 			return out, err
 		default:
 			out.Add(file)
 			attachment.TruncateAll(out.Files, attachment.MaxTextBytes)
-			if isRequired(a) { // these come first
+			if isCurrent(a) { // these come first
 				out.Own = len(out.Files)
 			}
 		}
 	}
-	return out, s.checkRoom(ctx, req, out.Files)
+	return out, s.chooseKept(ctx, req, out.Files)
 }
 
-// withinLimits returns the required files, and then the last others that fit.
-func withinLimits(uploads []*v1.Attachment) (chosen []*v1.Attachment, _ error) {
+// withinLimits returns the required files, then the question's other files that fit, and then the last of earlier turns.
+func withinLimits(uploads []*v1.Attachment) (chosen, excess []*v1.Attachment, _ error) {
 	bytesLeft := attachment.MaxUploadBytes
 	take := func(a *v1.Attachment) (fits bool) {
 		size := len(a.GetContent()) + len(a.GetText())
@@ -129,15 +150,20 @@ func withinLimits(uploads []*v1.Attachment) (chosen []*v1.Attachment, _ error) {
 
 	for _, a := range uploads {
 		if isRequired(a) && !take(a) {
-			return nil, attachment.TooLargeError()
+			return nil, nil, attachment.TooLargeError()
+		}
+	}
+	for _, a := range uploads {
+		if !isRequired(a) && isCurrent(a) && !take(a) {
+			excess = append(excess, a)
 		}
 	}
 	for _, a := range slices.Backward(uploads) {
-		if a.GetBestEffort() {
-			take(a)
+		if !isCurrent(a) && !take(a) {
+			excess = append(excess, a)
 		}
 	}
-	return chosen, nil
+	return chosen, excess, nil
 }
 
 func (s answers) readLimits(ctx context.Context) (*v1.TenantLimits, error) {
@@ -159,13 +185,15 @@ func (s answers) parseAttachment(
 	ctx context.Context,
 	a *v1.Attachment,
 	limits *v1.TenantLimits,
+	imageSize int,
 ) (*attachment.File, error) {
 	upload := attachment.Upload{
-		Name:      cmp.Or(singleLine(a.GetName()), "attachment"),
+		Name:      nameOf(a),
 		MediaType: a.GetMediaType(),
 		Content:   a.GetContent(),
 		Tenant:    caller.FromContext(ctx).Principal.Tenant,
 		MaxSlots:  int(limits.GetConcurrentProcessing()),
+		ImageSize: imageSize,
 	}
 
 	switch hasContent, hasText := len(a.GetContent()) > 0, a.GetText() != ""; {

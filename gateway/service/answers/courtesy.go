@@ -3,6 +3,7 @@ package answers
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -10,15 +11,18 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// sendCourtesy streams a reply in the form of an answer.
+// sendCourtesy streams a reply in the form of an answer. gaps name the attachments that were left out.
 func (s answers) sendCourtesy(
 	ctx context.Context,
 	req *v1.AskRequest,
 	reply string,
+	gaps []string,
 	send func(*v1.AskResponse) error,
 ) error {
 	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: &v1.SearchResponse{}}}
 	said, end := &v1.AnswerStatement{Text: reply}, &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_COURTESY}
+	end.Message, end.Partial = strings.Join(gaps, " "), len(gaps) > 0
+
 	turns, err := s.loadConversation(ctx, req)
 	if err != nil {
 		return err

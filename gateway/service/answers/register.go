@@ -33,6 +33,7 @@ type Config struct {
 	Conversations service.Conversations
 
 	ParseAttachment AttachmentParser
+	AttachedTables  AttachedTables
 	// Lifetime ends when the server stops serving, and with it the answers that have outlived their callers.
 	Lifetime context.Context
 }

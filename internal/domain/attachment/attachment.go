@@ -1,13 +1,15 @@
-// Package attachment has the files that users attach to questions, and keeps their text for follow-ups.
+// Package attachment has the files that users attach to questions, and keeps them for follow-ups.
 //
 // Invariants:
-//   - Only the extracted text is stored, in the TTL store. Nothing of it reaches a journal, a blob or an index.
+//   - The extracted text is stored in the TTL store, and so are spreadsheets and pictures, which their text cannot
+//     replace. Nothing of it reaches a journal, a blob or an index.
 //   - Its keys contain the key of its question, so whatever erases a user's questions finds their files.
 //
 // Authority: none over access. The caller decides whose question it is.
 package attachment
 
 import (
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,8 +21,10 @@ import (
 const (
 	MaxFiles       = 20
 	MaxUploadBytes = 20 << 20
-	// MaxTextBytes is about 1,200 pages, as [File.Size] counts.
+	// MaxTextBytes is about 1,200 pages, as [File.TextSize] counts.
 	MaxTextBytes = 4 << 20
+	// MaxKeptContentBytes is for the spreadsheets and pictures that are kept for follow-ups.
+	MaxKeptContentBytes = 8 << 20
 )
 
 // TooLargeError returns the refusal of a question whose files exceed the limits.
@@ -38,6 +42,8 @@ type Upload struct {
 
 	Tenant   string
 	MaxSlots int // the tenant's limit of concurrent processing
+
+	ImageSize int // the longest side of the pictures that the LLM gets, or 0 if it cannot see
 }
 
 // File is a parsed attachment. Its JSON form is stored.
@@ -48,7 +54,49 @@ type File struct {
 	Warnings  []string `json:"warnings,omitempty"` // about what the text lacks
 	Chunks    []Chunk  `json:"chunks"`
 
+	Table *Table `json:"table,omitempty"`
+	Image *Image `json:"image,omitempty"`
+	// KeepsOnlyText means that Table and Image serve this question, and are not stored.
+	KeepsOnlyText bool `json:"-"`
+
 	parsedChunks int // how many it had before it was truncated, or 0
+}
+
+// Table is a spreadsheet as it was attached. SQL reads its cells, of which the text may have only some.
+type Table struct {
+	MediaType string `json:"media_type"` // with the charset, if the user has named one
+	Data      []byte `json:"data"`
+}
+
+// Image is a picture as the LLM gets it: scaled down, and without metadata.
+type Image struct {
+	MediaType string `json:"media_type"`
+	Data      []byte `json:"data"`
+	Width     int    `json:"width"`
+	Height    int    `json:"height"`
+}
+
+// Content returns the bytes of a spreadsheet or a picture, or nil.
+func (f *File) Content() []byte {
+	switch {
+	case f.Table != nil:
+		return f.Table.Data
+	case f.Image != nil:
+		return f.Image.Data
+	}
+	return nil
+}
+
+// AsKept returns some files as follow-ups get them.
+func AsKept(files []*File) (kept []*File) {
+	for _, f := range files {
+		copied := *f
+		if f.KeepsOnlyText {
+			copied.Table, copied.Image = nil, nil
+		}
+		kept = append(kept, &copied)
+	}
+	return kept
 }
 
 // Chunk is a passage of a file. The chunks of a file do not overlap.
@@ -70,30 +118,35 @@ func (c Chunk) size() int {
 	return size
 }
 
-// Size estimates the bytes that a file takes, in memory or in the store.
-func (f *File) Size() (size int) {
+// TextSize estimates the bytes that the text of a file takes, in memory or in the store.
+func (f *File) TextSize() (size int) {
 	for _, c := range f.Chunks {
 		size += c.size()
 	}
 	return size
 }
 
-// TotalSize is the sum of [File.Size].
+// TotalSize estimates the bytes that some files take in the store, which is a little more than in memory.
 func TotalSize(files []*File) (size int) {
 	for _, f := range files {
-		size += f.Size()
+		size += f.TextSize() + base64.StdEncoding.EncodedLen(len(f.Content()))
 	}
 	return size
 }
 
-// TruncateAll shares maxBytes among some files. What a short one does not need goes to the longer ones.
+// TruncateAll shares maxBytes among the texts of some files. What a short one does not need goes to the longer ones.
 func TruncateAll(files []*File, maxBytes int) {
-	bySize := func(a, b *File) int { return a.Size() - b.Size() }
+	bySize := func(a, b *File) int { return a.TextSize() - b.TextSize() }
 	for i, f := range slices.SortedStableFunc(slices.Values(files), bySize) {
 		f.Truncate(maxBytes / (len(files) - i))
-		maxBytes -= f.Size()
+		maxBytes -= f.TextSize()
 	}
 }
+
+const tooLong = "it is too long, so"
+
+// IsTruncation reports whether a warning is that of [File.Truncate].
+func IsTruncation(warning string) bool { return strings.HasPrefix(warning, tooLong) }
 
 // Truncate drops the chunks beyond maxBytes, except the first, and adds a warning about them.
 func (f *File) Truncate(maxBytes int) {
@@ -107,7 +160,7 @@ func (f *File) Truncate(maxBytes int) {
 		} else {
 			f.Warnings = f.Warnings[:len(f.Warnings)-1] // that of the previous cut
 		}
-		warning := fmt.Sprintf("it is too long, so the last %d%% of it was left out", 100-100*i/f.parsedChunks)
+		warning := fmt.Sprintf("%s the last %d%% of it was left out", tooLong, 100-100*i/f.parsedChunks)
 		if c.Page > 0 {
 			warning += fmt.Sprintf(", starting on page %d", c.Page)
 		}

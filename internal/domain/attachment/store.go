@@ -41,7 +41,7 @@ type Store struct {
 
 // Put stores the files of a question. After an error, the caller erases them.
 func (s Store) Put(ctx context.Context, question string, files []*File, ttl time.Duration) error {
-	data, err := json.Marshal(files)
+	data, err := json.Marshal(AsKept(files))
 	if err != nil {
 		return err
 	}

@@ -92,6 +92,7 @@ const (
 	FeatureVectorRecords
 	FeatureFollowingRules
 	FeatureFormerSubjects
+	FeatureAttachmentContent
 
 	FeatureLiveRestore
 
@@ -210,6 +211,9 @@ var features = [featureCount]struct {
 
 	FeatureFollowingRules: {FormatNinth, "`--keep-when-moved`, and sharing a rule between the paths of a moved folder"},
 	FeatureFormerSubjects: {FormatNinth, "remembering the subjects of removed members"},
+
+	// An earlier release would leave them out of a user's export.
+	FeatureAttachmentContent: {FormatNinth, "keeping attached spreadsheets and pictures for follow-ups"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

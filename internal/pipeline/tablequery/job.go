@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
@@ -39,6 +40,9 @@ type Source struct {
 	KeepTotals bool // no record is examined for being a total
 	FromSheet  bool // the records were the rows of a spreadsheet, which may have totals
 }
+
+// FileTypes are the media types that a [File] can have.
+var FileTypes = []string{core.TypeCSV, core.TypeTSV, core.TypeXLSX, core.TypeXLSB, core.TypeXLS, core.TypeODS}
 
 // File is delimited text or a workbook.
 type File struct {

@@ -87,7 +87,7 @@ type AskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// The question to answer.
+	// The question to answer. It may be empty if it has attachments: the answer then says what they contain.
 	Question string `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
 	// The embedding of the question, as in SearchRequest.
 	Vector []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
@@ -158,7 +158,7 @@ type AskRequest struct {
 	// Requests AskResponse.answer_token.
 	WithAnswerToken bool `protobuf:"varint,15,opt,name=with_answer_token,json=withAnswerToken,proto3" json:"with_answer_token,omitempty"`
 	// Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
-	// With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
+	// With store or conversation_id, they are kept for follow-ups. With replace_turn_id, the default is those
 	// of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
 	// while the files are parsed, also before the turn_id of a background answer.
 	Attachments   []*Attachment `protobuf:"bytes,16,rep,name=attachments,proto3" json:"attachments,omitempty"`
@@ -419,7 +419,9 @@ type Attachment struct {
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	// If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
 	// for the files of earlier turns, which a caller that keeps the history sends again.
-	BestEffort    bool `protobuf:"varint,5,opt,name=best_effort,json=bestEffort,proto3" json:"best_effort,omitempty"`
+	BestEffort bool `protobuf:"varint,5,opt,name=best_effort,json=bestEffort,proto3" json:"best_effort,omitempty"`
+	// With best_effort: the file came with this question, and not with an earlier turn.
+	Current       bool `protobuf:"varint,6,opt,name=current,proto3" json:"current,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +487,13 @@ func (x *Attachment) GetText() string {
 func (x *Attachment) GetBestEffort() bool {
 	if x != nil {
 		return x.BestEffort
+	}
+	return false
+}
+
+func (x *Attachment) GetCurrent() bool {
+	if x != nil {
+		return x.Current
 	}
 	return false
 }
@@ -1399,13 +1408,12 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xfe\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xfc\n" +
 	"\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
-	"\bquestion\x18\x02 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01(\x80@R\bquestion\x12\"\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12$\n" +
+	"\bquestion\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80@R\bquestion\x12\"\n" +
 	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12*\n" +
@@ -1439,7 +1447,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\rannounced_log\x18\x0e \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\fannouncedLog\x12*\n" +
 	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerToken\x12=\n" +
 	"\vattachments\x18\x10 \x03(\v2\x16.granary.v1.AttachmentB\x03\x80\x01\x01R\vattachmentsB\v\n" +
-	"\t_research\"\xa4\x01\n" +
+	"\t_research\"\xbe\x01\n" +
 	"\n" +
 	"Attachment\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
@@ -1449,7 +1457,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"media_type\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\tmediaType\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x1f\n" +
 	"\vbest_effort\x18\x05 \x01(\bR\n" +
-	"bestEffort\"P\n" +
+	"bestEffort\x12\x18\n" +
+	"\acurrent\x18\x06 \x01(\bR\acurrent\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
 	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x80\x03\n" +

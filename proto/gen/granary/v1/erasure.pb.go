@@ -701,7 +701,7 @@ type StoredConversation struct {
 	Turns []*Turn                `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty"`
 	// Set if the user has renamed it.
 	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
-	// The names and the extracted text of its attachments.
+	// The names and the extracted text of its attachments. A kept spreadsheet or picture also has content.
 	Attachments   []*Attachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

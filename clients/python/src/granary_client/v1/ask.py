@@ -30,7 +30,7 @@ class AskRequest(Message):
 
     # Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
     knowledge_base: str = ""
-    # The question to answer.
+    # The question to answer. It may be empty if it has attachments: the answer then says what they contain.
     question: str = ""
     # The embedding of the question, as in SearchRequest.
     vector: list[float] = []
@@ -101,7 +101,7 @@ class AskRequest(Message):
     # Requests AskResponse.answer_token.
     with_answer_token: bool = False
     # Up to 20 files with 20 MiB in all, which the LLM reads beside the knowledge base. They are never indexed.
-    # With store or conversation_id, their text is kept for follow-ups. With replace_turn_id, the default is those
+    # With store or conversation_id, they are kept for follow-ups. With replace_turn_id, the default is those
     # of the replaced turn. A public key cannot attach files. With progress, messages with only queries come first
     # while the files are parsed, also before the turn_id of a background answer.
     attachments: list[Attachment] = []
@@ -121,6 +121,8 @@ class Attachment(Message):
     # If the file cannot be used, the question does not fail, and the answer says that it was left out. Set it
     # for the files of earlier turns, which a caller that keeps the history sends again.
     best_effort: bool = False
+    # With best_effort: the file came with this question, and not with an earlier turn.
+    current: bool = False
 
 
 class Turn(Message):

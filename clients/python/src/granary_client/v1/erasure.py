@@ -130,7 +130,7 @@ class StoredConversation(Message):
     turns: list[Turn] = []
     # Set if the user has renamed it.
     title: str = ""
-    # The names and the extracted text of its attachments.
+    # The names and the extracted text of its attachments. A kept spreadsheet or picture also has content.
     attachments: list[Attachment] = []
 
 

@@ -398,7 +398,7 @@ export type StoredConversation = Message<"granary.v1.StoredConversation"> & {
   title: string;
 
   /**
-   * The names and the extracted text of its attachments.
+   * The names and the extracted text of its attachments. A kept spreadsheet or picture also has content.
    *
    * @generated from field: repeated granary.v1.Attachment attachments = 3;
    */
