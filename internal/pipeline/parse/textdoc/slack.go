@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"html"
 	"path"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"granary.dev/granary/internal/lazyregexp"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/slacktext"
 )
 
 // slackMessage is an element of the file that a Slack export has for each channel and day.
@@ -67,7 +66,7 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 			names[m.User] = name
 		}
 		if first.IsZero() {
-			first = slackTime(m.Time)
+			first = slacktext.Time(m.Time)
 		}
 		text, thread := m.content(names), cmp.Or(m.Thread, m.Time)
 		if text == "" || m.Subtype == "channel_join" || m.Subtype == "channel_leave" {
@@ -76,14 +75,15 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		author := cmp.Or(names[m.User], m.Username, m.Bot.Name, m.User, "Bot")
 		switch {
 		case thread != m.Time && threads[thread] == nil: // the thread began in the file of an earlier day
-			author += " (in the thread of " + slackTime(thread).Format(slackTimeFormat) + ")"
+			author += " (in the thread of " + slacktext.Time(thread).Format(slacktext.TimeFormat) + ")"
 		case thread != m.Time:
 			author += " (in thread)"
 		}
 		if threads[thread] == nil {
 			order = append(order, thread)
 		}
-		threads[thread] = append(threads[thread], slackTime(m.Time).Format(slackTimeFormat)+", "+author+": "+text)
+		sent := slacktext.Time(m.Time).Format(slacktext.TimeFormat)
+		threads[thread] = append(threads[thread], sent+", "+author+": "+text)
 		size += len(author) + len(text)
 		if size > j.Limits.TextBytes {
 			return core.TextTooLarge(j.Limits)
@@ -104,13 +104,6 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-const slackTimeFormat = "2006-01-02 15:04 UTC"
-
-func slackTime(timestamp string) time.Time {
-	seconds, _ := strconv.ParseFloat(timestamp, 64) // 0 if it is malformed
-	return time.Unix(int64(seconds), 0).UTC()
-}
-
 // slackTitle names the channel, which is the file's folder, and the day.
 func slackTitle(name string, at time.Time) string {
 	title := at.Format(time.DateOnly)
@@ -120,49 +113,14 @@ func slackTitle(name string, at time.Time) string {
 	return title
 }
 
-// bodyLines returns the text and the blocks of a message, or only one of them if it has all words of the other.
-// A person's blocks repeat the text. An app's text may repeat its blocks, summarize them, or say something else.
-func (m slackMessage) bodyLines() []string {
-	lines := slackLines(nil, m.Blocks)
-	textWords := slackWords(m.Text)
-	blockWords := slackWords(strings.Join(lines, " "))
-
-	switch {
-	case m.Text != "" && isSubsequence(blockWords, textWords):
-		return []string{m.Text}
-	case isSubsequence(textWords, blockWords):
-		return lines
-	}
-	return append([]string{m.Text}, lines...)
-}
-
-// slackStyles removes the marks of bold, italic, struck and code text, which may be inside a word.
-var slackStyles = strings.NewReplacer("*", "", "_", "", "~", "", "`", "")
-
-func slackWords(text string) []string {
-	return strings.FieldsFunc(slackStyles.Replace(html.UnescapeString(text)), func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	})
-}
-
-// isSubsequence reports whether whole has all words of part, in their order.
-func isSubsequence(part, whole []string) bool {
-	for _, word := range whole {
-		if len(part) > 0 && part[0] == word {
-			part = part[1:]
-		}
-	}
-	return len(part) == 0
-}
-
 // content returns the message's text, blocks, attachments and files without Slack's markup.
 func (m slackMessage) content(names map[string]string) string {
-	parts := slackLines(m.bodyLines(), m.Attachments)
+	parts := slacktext.AppendLines(slacktext.Body(m.Text, m.Blocks), m.Attachments)
 	for _, f := range m.Files {
 		if f.Name != "" {
 			parts = append(parts, "File: "+f.Name)
 		}
-		parts = slackLines(parts, slackEscapes.Replace(cmp.Or(f.Email, f.Preview)))
+		parts = slacktext.AppendLines(parts, slacktext.Escape(cmp.Or(f.Email, f.Preview)))
 	}
 	text := slackReference.ReplaceAllStringFunc(
 		strings.TrimSpace(strings.Join(parts, "\n")),
