@@ -13,10 +13,30 @@ import (
 // turnLabel matches a line of a turn that would pass for the start of another.
 var turnLabel = lazyregexp.New(`(?m)^(Question|Answer|Last question):`)
 
-// recentHistory returns the most recent turns that fit into maxBytes. A follow-up may ask to change any line of the
-// last answer or of earlier code, so these may take all the room.
+const (
+	openingShare = 4 // the first question gets up to 1/openingShare of the history
+	omittedTurns = "\n(Some turns are left out.)\n"
+)
+
+// recentHistory returns the most recent turns that fit into maxBytes. If those are not all, the first question precedes
+// them, because it says what a long discussion is about.
 func recentHistory(turns []*v1.Turn, maxBytes int) string {
-	var text string
+	text, count := latestTurns(turns, maxBytes)
+	if count == len(turns) {
+		return text
+	}
+
+	opening := "Question:" + turnText(turns[0].GetQuestion(), min(maxTurnBytes, maxBytes/openingShare)) + omittedTurns
+	if len(opening) > maxBytes/2 { // escapes have made it longer
+		return text
+	}
+	text, _ = latestTurns(turns[1:], maxBytes-len(opening))
+	return opening + text
+}
+
+// latestTurns returns the last turns that fit, and their number. A follow-up may ask to change any line of the last answer
+// or of earlier code, so these may take all the room.
+func latestTurns(turns []*v1.Turn, maxBytes int) (text string, count int) {
 	for i, t := range slices.Backward(turns) {
 		room, isLast := maxBytes-len(text), i == len(turns)-1
 
@@ -28,8 +48,9 @@ func recentHistory(turns []*v1.Turn, maxBytes int) string {
 			break
 		}
 		text = strings.TrimSpace(turn + "\n" + text)
+		count++
 	}
-	return text
+	return text, count
 }
 
 func renderTurn(t *v1.Turn, questionBytes, answerBytes int) string {
