@@ -157,11 +157,18 @@ func (env *botEnv) replyTo(question slacktest.Object) (reply slacktest.Object) {
 	return reply
 }
 
-// ask returns the text of the reply, and all that the LLM has read for it.
+// ask sends the usual question, long after the previous one.
 func (env *botEnv) ask(channel, user string, fields slacktest.Object) (reply, prompts string) {
 	env.Helper()
+	env.slack.Advance(time.Hour)
+	return env.say(channel, user, botQuestion, fields)
+}
+
+// say returns the text of the reply, and all that the LLM has read for it.
+func (env *botEnv) say(channel, user, text string, fields slacktest.Object) (reply, prompts string) {
+	env.Helper()
 	before := len(env.model.Requests())
-	reply = slacktest.Text(env.replyTo(env.slack.Say(channel, user, botQuestion, fields)))
+	reply = slacktest.Text(env.replyTo(env.slack.Say(channel, user, text, fields)))
 	for _, request := range env.model.Requests()[before:] {
 		prompts += request.Prompt()
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"granary.dev/granary/internal/llm/llmtest"
 	"granary.dev/granary/internal/testkit/slacktest"
@@ -208,6 +209,7 @@ func (env *botEnv) theAnswerLogIsAnnounced() {
 	settings := &v1.ReviewSettings{AnswerLog: v1.AnswerLog_ANSWER_LOG_NAMED}
 	ok(env.server.Quality.UpdateReviewSettings(env.Context(), &v1.UpdateReviewSettingsRequest{Settings: settings}))(env)
 
+	env.slack.Advance(time.Hour)
 	reply := env.replyTo(env.slack.Say("Dbob", "bob", "Is the office warm?", nil))
 	env.expect(slacktest.Text(reply), "with your name")
 	env.expect(env.admin("", "user export bob@example.com"), "Is the office warm?")

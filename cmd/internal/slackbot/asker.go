@@ -78,12 +78,14 @@ func (b *Bot) readChannel(ctx context.Context, id string) (channel *slack.Channe
 func isExternal(c *slack.Channel) bool { return c.IsExtShared || c.IsPendingExtShared }
 
 func (b *Bot) checkUser(u *slack.User) error {
-	// Another organization can give its users any address.
-	isColleague := u.TeamID == b.self.TeamID || slices.Contains(u.Enterprise.Teams, b.self.TeamID)
+	// Another organization can give its users any address. In Enterprise Grid, the accounts of all workspaces are the
+	// organization's.
+	isInWorkspace := u.TeamID == b.self.TeamID || slices.Contains(u.Enterprise.Teams, b.self.TeamID)
+	isColleague := isInWorkspace || b.self.EnterpriseID != "" && u.Enterprise.EnterpriseID == b.self.EnterpriseID
 
 	switch {
 	case u.IsStranger || !isColleague || u.IsBot:
-		return refusal("I answer only people of this Slack workspace.")
+		return refusal("I answer only people of this organization.")
 	case u.IsRestricted || u.IsUltraRestricted:
 		return refusal("I don't answer guests of this Slack workspace.")
 	case u.Deleted:

@@ -52,11 +52,12 @@ type Config struct {
 	Sleep func(context.Context, time.Duration) error // between attempts
 }
 
-// Bot serves one Slack workspace from one tenant.
+// Bot serves one Slack workspace, or one organization of Enterprise Grid, from one tenant.
 type Bot struct {
-	cfg   Config
-	slack *slack.Client
-	self  *slack.AuthTestResponse
+	cfg       Config
+	slack     *slack.Client
+	slackHTTP *http.Client
+	self      *slack.AuthTestResponse
 
 	events  *recent[struct{}]
 	answers *recent[givenAnswer]
@@ -67,12 +68,14 @@ type Bot struct {
 
 // New returns a bot whose Slack token is valid.
 func New(ctx context.Context, cfg Config) (*Bot, error) {
+	slackHTTP := &http.Client{Timeout: slackTimeout}
 	b := &Bot{
-		cfg: cfg,
+		cfg:       cfg,
+		slackHTTP: slackHTTP,
 		slack: slack.New(cfg.BotToken,
 			slack.OptionAppLevelToken(cfg.AppToken),
 			slack.OptionAPIURL(strings.TrimRight(cfg.SlackURL, "/")+"/"),
-			slack.OptionHTTPClient(&http.Client{Timeout: slackTimeout}),
+			slack.OptionHTTPClient(slackHTTP),
 		),
 		events:  newRecent[struct{}](rememberedEvents),
 		answers: newRecent[givenAnswer](rememberedAnswers),

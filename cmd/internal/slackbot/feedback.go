@@ -125,7 +125,8 @@ func (b *Bot) recall(ctx context.Context, c click, question string) (givenAnswer
 	t, err := b.readThread(ctx, c.Channel.ID, cmp.Or(c.Message.Thread, question))
 	for _, m := range t.messages {
 		if m.Timestamp == question {
-			return givenAnswer{question: b.textOf(m)}, nil
+			asked, _ := b.findQuestion(m, t)
+			return givenAnswer{question: asked.summary()}, nil
 		}
 	}
 	return givenAnswer{}, cmp.Or[error](err, refusal("The question has been deleted."))

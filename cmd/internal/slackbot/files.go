@@ -6,8 +6,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/slack-go/slack"
-
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -21,6 +19,16 @@ const (
 	errFilesTooLarge = refusal("over the limit of 20 files with 20 MiB")
 )
 
+// file is a file in Slack.
+type file struct {
+	Name        string `json:"name"`
+	Title       string `json:"title"`
+	Size        int    `json:"size"`
+	IsExternal  bool   `json:"is_external"`
+	URL         string `json:"url_private"`
+	DownloadURL string `json:"url_private_download"`
+}
+
 // downloads fetches the files of one question and its thread, and remembers those that it has to leave out.
 type downloads struct {
 	bot         *Bot
@@ -30,35 +38,51 @@ type downloads struct {
 	lostEarlier string // the name of an omitted file of an earlier message
 }
 
-// fetch adds files. One that the server cannot read fails the question, unless it is from an earlier message.
-func (d *downloads) fetch(ctx context.Context, files []slack.File, isEarlier bool) {
-	for _, file := range files {
-		name := clip.Runes(cmp.Or(file.Name, file.Title, "a file"), maxNameRunes)
-		content, err := d.download(ctx, file)
-		if err != nil {
-			why, isRefusal := errors.AsType[refusal](err)
-			if !isRefusal {
-				d.bot.cfg.Log.Warn("failed to download a file", "file", file.ID, "error", err)
-				why = "the download failed"
-			}
-			d.omitted = append(d.omitted, name+" ("+string(why)+")")
-			if isEarlier {
-				d.lostEarlier = name
-			}
-			continue
-		}
-
-		d.bytes += len(content)
-		d.attachments = append(d.attachments, &v1.Attachment{Name: name, Content: content, BestEffort: isEarlier})
+// fetch adds the files of a message. The answer names those that the server cannot read, and does without them.
+func (d *downloads) fetch(ctx context.Context, from content, isEarlier bool) {
+	for _, pasted := range from.pasted {
+		d.add(pasted, isEarlier, nil)
+	}
+	for _, f := range from.files {
+		data, err := d.download(ctx, f)
+		name := clip.Runes(cmp.Or(f.Name, f.Title, "a file"), maxNameRunes)
+		d.add(&v1.Attachment{Name: name, Content: data}, isEarlier, err)
 	}
 }
 
-func (d *downloads) download(ctx context.Context, file slack.File) ([]byte, error) {
-	address := cmp.Or(file.URLPrivateDownload, file.URLPrivate)
+// add takes an attachment, unless its download has failed with err, or it exceeds the limits.
+func (d *downloads) add(a *v1.Attachment, isEarlier bool, err error) {
+	size := len(a.GetContent()) + len(a.GetText())
+	if err == nil && !d.hasRoom(size) {
+		err = errFilesTooLarge
+	}
+	if err == nil {
+		a.BestEffort, a.Current = true, !isEarlier
+		d.attachments, d.bytes = append(d.attachments, a), d.bytes+size
+		return
+	}
+
+	why, isRefusal := errors.AsType[refusal](err)
+	if !isRefusal {
+		d.bot.cfg.Log.Warn("failed to download a file", "error", err)
+		why = "the download failed"
+	}
+	d.omitted = append(d.omitted, a.GetName()+" ("+string(why)+")")
+	if isEarlier {
+		d.lostEarlier = a.GetName()
+	}
+}
+
+func (d *downloads) hasRoom(size int) bool {
+	return len(d.attachments) < maxFiles && d.bytes+size <= maxFileBytes
+}
+
+func (d *downloads) download(ctx context.Context, f file) ([]byte, error) {
+	address := cmp.Or(f.DownloadURL, f.URL)
 	switch {
-	case file.IsExternal || address == "":
+	case f.IsExternal || address == "":
 		return nil, refusal("Slack does not have its content")
-	case len(d.attachments) == maxFiles || d.bytes+file.Size > maxFileBytes:
+	case !d.hasRoom(f.Size):
 		return nil, errFilesTooLarge
 	case !d.bot.hasScope("files:read"): // Slack would send its sign-in page in place of the file
 		return nil, refusal("I lack the scope files:read")

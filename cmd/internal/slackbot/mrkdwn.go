@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/slacktext"
 )
 
 // Slack's own markup is called mrkdwn. All that can notify somebody is written in angle brackets.
@@ -17,9 +18,7 @@ const (
 	maxLinkBytes = 2000
 )
 
-func escape(text string) string {
-	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
-}
+func escape(text string) string { return slacktext.Escape(text) }
 
 var reference = regexp.MustCompile(`<[^<>]+>`)
 

@@ -17,16 +17,19 @@ import (
 const (
 	answerTimeout    = 15 * time.Minute // with the waits in both queues, and for a slow local LLM
 	maxQuestionBytes = 8192             // of AskRequest
+
+	// An edit would not help, because its message already has a reply.
+	errNoQuestion = refusal("What would you like to know? Ask me in a new message.")
 )
 
 // handleQuestion replies once, whatever fails. It logs neither the question nor the answer.
-func (b *Bot) handleQuestion(life lifetimes, m *slack.Msg) {
+func (b *Bot) handleQuestion(life lifetimes, m *message) {
 	ctx, cancel := context.WithTimeout(life.answering, answerTimeout)
 	defer cancel()
 	log := b.cfg.Log.With("channel", m.Channel, "ts", m.Timestamp)
 
 	// An earlier process may have replied, and an edit repeats a mention after any time.
-	earlier, threadErr := b.readThread(ctx, m.Channel, threadOf(m))
+	earlier, threadErr := b.readThread(ctx, m.Channel, m.thread())
 	if earlier.hasReplyTo(m) {
 		return
 	}
@@ -36,7 +39,7 @@ func (b *Bot) handleQuestion(life lifetimes, m *slack.Msg) {
 	case err != nil:
 		log.Warn("failed to answer a question", "error", err)
 		r = reply{text: escape(explain(cmp.Or(ctx.Err(), err)))}
-	case threadErr != nil && threadOf(m) != m.Timestamp:
+	case threadErr != nil && m.thread() != m.Timestamp:
 		log.Warn("failed to read a thread", "error", threadErr)
 		r.notes = append(r.notes, "I could not read the earlier messages of this thread.")
 	}
@@ -46,13 +49,15 @@ func (b *Bot) handleQuestion(life lifetimes, m *slack.Msg) {
 	}
 }
 
-func (b *Bot) answer(ctx context.Context, m *slack.Msg, earlier thread) (reply, error) {
+func (b *Bot) answer(ctx context.Context, m *message, t thread) (reply, error) {
 	a, err := b.admit(ctx, m.Channel, m.User)
 	if err != nil {
 		return reply{}, err
 	}
-	question := b.textOf(m)
-	if err := checkQuestion(question, m); err != nil {
+
+	// Whoever has written the question, it is asked as the person who has addressed the bot.
+	question, earlier := b.findQuestion(m, t)
+	if err := checkQuestion(question); err != nil {
 		return reply{}, err
 	}
 	ids, hasMore, err := a.listKnowledgeBases(ctx)
@@ -74,10 +79,15 @@ func (b *Bot) answer(ctx context.Context, m *slack.Msg, earlier thread) (reply, 
 	answerLog := cmp.Or(assistant.GetAnswerLog(), v1.AnswerLog_ANSWER_LOG_OFF)
 
 	files := &downloads{bot: b}
-	files.fetch(ctx, m.Files, false)
-	history := b.historyOf(ctx, earlier, m, files)
+	files.fetch(ctx, question, false)
+	if question.text == "" && len(files.attachments) == 0 {
+		return reply{text: escape(errNoQuestion.Error()), notes: []string{files.describeOmitted()}}, nil
+	}
 
-	answer, err := a.granary.KB(ids[0]).Ask(ctx, question, searchIn(ids), func(r *v1.AskRequest) {
+	earlier, recentErr := b.withRecentThreads(ctx, earlier, m)
+	history := b.historyOf(ctx, earlier.before(m), files)
+
+	answer, err := a.granary.KB(ids[0]).Ask(ctx, question.text, searchIn(ids), func(r *v1.AskRequest) {
 		r.History = history
 		r.Attachments = files.forRequest()
 		r.TimeZone = a.timeZone
@@ -91,26 +101,28 @@ func (b *Bot) answer(ctx context.Context, m *slack.Msg, earlier thread) (reply, 
 	}
 	b.answers.add(m.Channel+"/"+m.Timestamp, givenAnswer{
 		user:     m.User,
-		question: cmp.Or(answer.End.GetStandaloneQuestion(), question),
+		question: cmp.Or(answer.End.GetStandaloneQuestion(), question.summary()),
 		token:    answer.Token,
 		at:       time.Now(),
 	})
 
 	r := renderAnswer(answer, ids[0], b.cfg.PublicURL)
 	r.notes = append(r.notes, files.describeOmitted(), describeLog(answerLog))
+	if recentErr != nil {
+		b.cfg.Log.Warn("failed to read recent direct messages", "channel", m.Channel, "error", recentErr)
+		r.notes = append(r.notes, "I could not read your previous messages.")
+	}
 	if hasMore {
 		r.notes = append(r.notes, fmt.Sprintf("I searched only the first %d of your knowledge bases.", len(ids)))
 	}
 	return r, nil
 }
 
-func checkQuestion(question string, m *slack.Msg) error {
+func checkQuestion(question content) error {
 	switch {
-	case question == "" && len(m.Files) > 0:
-		return refusal("What would you like to know about this file? Ask me in this thread.")
-	case question == "":
-		return refusal("What would you like to know? Write your question in the same message.")
-	case len(question) > maxQuestionBytes:
+	case question.text == "" && !question.hasFiles():
+		return errNoQuestion
+	case len(question.text) > maxQuestionBytes:
 		return refusal("This question is too long. Attach the long part as a file.")
 	}
 	return nil

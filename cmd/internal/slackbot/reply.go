@@ -34,7 +34,7 @@ type reply struct {
 
 // blocks lays out a reply. The id of the first block names the question, which is how the bot and the connector
 // recognize it later.
-func (r reply) blocks(question *slack.Msg) (blocks []slack.Block) {
+func (r reply) blocks(question *message) (blocks []slack.Block) {
 	room := messageRunes
 	var footer []slack.Block
 	addFooter := func(text string) {
@@ -75,7 +75,7 @@ func mrkdwnText(text string) *slack.TextBlockObject {
 }
 
 // post delivers a reply into the thread of its question, or else a line that says why it cannot.
-func (b *Bot) post(ctx context.Context, question *slack.Msg, r reply) error {
+func (b *Bot) post(ctx context.Context, question *message, r reply) error {
 	ctx, cancel := context.WithTimeout(ctx, postTimeout)
 	defer cancel()
 
@@ -90,9 +90,9 @@ func (b *Bot) post(ctx context.Context, question *slack.Msg, r reply) error {
 
 // postOnce retries until ctx ends. Slack has no idempotency key, so after an attempt with an unknown outcome, the thread
 // must show that the reply is missing.
-func (b *Bot) postOnce(ctx context.Context, question *slack.Msg, r reply) error {
-	message := slack.MsgOptionCompose(
-		slack.MsgOptionTS(threadOf(question)),
+func (b *Bot) postOnce(ctx context.Context, question *message, r reply) error {
+	options := slack.MsgOptionCompose(
+		slack.MsgOptionTS(question.thread()),
 		slack.MsgOptionBlocks(r.blocks(question)...),
 		slack.MsgOptionText(escape(clip.Runes(unescape(r.text), previewRunes)), false), // for notifications
 		slack.MsgOptionParse(false),
@@ -104,13 +104,13 @@ func (b *Bot) postOnce(ctx context.Context, question *slack.Msg, r reply) error 
 	attempt := func() error {
 		if mayHaveArrived {
 			// If the bot may not read the thread, a second reply is better than none.
-			t, err := b.readThread(ctx, question.Channel, threadOf(question))
+			t, err := b.readThread(ctx, question.Channel, question.thread())
 			if isTransient(err) || t.hasReplyTo(question) {
 				return err
 			}
 		}
 
-		_, _, err := b.slack.PostMessageContext(ctx, question.Channel, message)
+		_, _, err := b.slack.PostMessageContext(ctx, question.Channel, options)
 		_, isLimited := errors.AsType[*slack.RateLimitedError](err)
 		mayHaveArrived = mayHaveArrived || !isLimited
 		return err

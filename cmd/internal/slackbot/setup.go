@@ -151,5 +151,10 @@ func (b *Bot) checkChannel(ctx context.Context, public *client.Client, id string
 			return "", err
 		}
 	}
-	return "#" + channel.Name + " gets " + strings.Join(b.cfg.Channels[id], ", "), nil
+
+	note = "#" + channel.Name + " gets " + strings.Join(b.cfg.Channels[id], ", ")
+	if channel.IsOrgShared {
+		note += "; other workspaces of your organization share it, and read the replies"
+	}
+	return note, nil
 }

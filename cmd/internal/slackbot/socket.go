@@ -51,7 +51,7 @@ func (b *Bot) unwrap(event socketmode.Event) *socketmode.Request {
 	case *slack.ConnectionErrorEvent:
 		b.cfg.Log.Warn("failed to connect to Slack", "error", data.ErrorObj, "retry_in", data.Backoff)
 	case *socketmode.ErrorBadMessage:
-		// The library rejects a whole event for a block that it cannot read, and the bot needs no blocks.
+		// The library rejects a whole event for a block that it cannot read, and the bot reads them itself.
 		var envelope socketmode.Request
 		if json.Unmarshal(data.Message, &envelope) == nil {
 			return &envelope
@@ -70,28 +70,27 @@ func acknowledge(ctx context.Context, socket *socketmode.Client, envelope *socke
 func (b *Bot) dispatch(life lifetimes, envelope *socketmode.Request) {
 	var payload struct {
 		click
-		Event struct {
-			slack.Msg
-			ChannelType string          `json:"channel_type"`
-			Blocks      json.RawMessage `json:"blocks"` // keeps the library from reading them
-		}
+		Event message
 	}
 	if err := json.Unmarshal(envelope.Payload, &payload); err != nil {
 		b.cfg.Log.Warn("failed to read all of an event", "type", envelope.Type, "error", err)
 	}
 
-	m := &payload.Event.Msg
-	isAddressed := m.Type == "app_mention" || m.Type == "message" && payload.Event.ChannelType == "im"
+	m := &payload.Event
+	isAddressed := m.Type == "app_mention" || m.Type == "message" && m.ChannelType == "im"
+	isNew := func() bool { return b.events.add(m.Channel+"/"+m.Timestamp, struct{}{}) }
 	switch {
-	case isAddressed && b.isFromPerson(m) && b.events.add(m.Channel+"/"+m.Timestamp, struct{}{}):
+	case isAddressed && b.isFromPerson(m) && isNew():
 		b.handlers.Go(func() { b.handleQuestion(life, m) })
+	case m.Type == "app_mention" && isFromWorkflow(m) && isNew():
+		b.handlers.Go(func() { b.handleWorkflow(life, m) })
 	case len(payload.Actions) > 0 && b.events.add(payload.User.ID+"/"+payload.Actions[0].Timestamp, struct{}{}):
 		b.handlers.Go(func() { b.handleClick(life.answering, payload.click) })
 	}
 }
 
 // isFromPerson is false for bots, which could keep each other talking, and for notices such as of an edit.
-func (b *Bot) isFromPerson(m *slack.Msg) bool {
-	isWritten := slices.Contains([]string{"", "file_share", "thread_broadcast", "me_message"}, m.SubType)
+func (b *Bot) isFromPerson(m *message) bool {
+	isWritten := slices.Contains([]string{"", "file_share", "thread_broadcast", "me_message"}, m.Subtype)
 	return isWritten && m.BotID == "" && !slices.Contains([]string{"", b.self.UserID, "USLACKBOT"}, m.User)
 }

@@ -3,14 +3,17 @@ package slackbot
 import (
 	"cmp"
 	"context"
+	"maps"
+	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/slack-go/slack"
+	"time"
 
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/slackexport"
+	"granary.dev/granary/internal/slacktext"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -20,95 +23,153 @@ const (
 	maxTurnBytes   = 64 << 10
 )
 
+// People follow up on a direct message without opening its thread. After a longer pause, they usually change the subject.
+const (
+	followUpTime     = 15 * time.Minute
+	maxRecentThreads = 5 // each costs a call
+)
+
 // thread is what has been said in a thread.
 type thread struct {
-	messages []*slack.Msg      // of everybody but the bot, oldest first
+	messages []*message        // of everybody but the bot, oldest first
 	replies  map[string]string // the bot's answers, by the timestamp of their question; "" for other replies
 }
 
-func threadOf(m *slack.Msg) string { return cmp.Or(m.ThreadTimestamp, m.Timestamp) }
-
-func (t thread) hasReplyTo(m *slack.Msg) bool {
+func (t thread) hasReplyTo(m *message) bool {
 	_, found := t.replies[m.Timestamp]
 	return found
 }
 
+// before returns the thread as it was when a message was sent.
+func (t thread) before(m *message) thread {
+	isLater := func(other *message) bool { return other.Timestamp >= m.Timestamp }
+	return thread{messages: slices.DeleteFunc(slices.Clone(t.messages), isLater), replies: t.replies}
+}
+
 func (b *Bot) readThread(ctx context.Context, channel, timestamp string) (thread, error) {
 	t := thread{replies: make(map[string]string)}
-	request := &slack.GetConversationRepliesParameters{ChannelID: channel, Timestamp: timestamp, Limit: threadPageSize}
+	form := url.Values{"channel": {channel}, "ts": {timestamp}, "limit": {strconv.Itoa(threadPageSize)}}
 	for {
-		var page []slack.Message
-		var cursor string
-		err := b.retry(ctx, func() (err error) {
-			page, _, cursor, err = b.slack.GetConversationRepliesContext(ctx, request)
-			return err
-		})
+		page, err := b.listMessages(ctx, "conversations.replies", form)
 		if err != nil {
 			return thread{}, err
 		}
 
-		for i := range page {
-			switch m := &page[i].Msg; {
+		for _, m := range page.Messages {
+			switch {
 			case m.User == b.self.UserID:
-				t.addReply(m.Blocks.BlockSet)
-			case request.Cursor == "" || m.Timestamp != timestamp: // every page repeats the first message
+				t.addReply(m)
+			case !form.Has("cursor") || m.Timestamp != timestamp: // every page repeats the first message
 				t.messages = append(t.messages, m)
 			}
 		}
-		if request.Cursor = cursor; cursor == "" {
+		if page.ResponseMetadata.Cursor == "" {
 			return t, nil
 		}
+		form.Set("cursor", page.ResponseMetadata.Cursor)
 	}
+}
+
+// withRecentThreads puts the direct messages that shortly precede the thread of a question, and their threads, before it.
+// It leaves a thread alone that has become a conversation of its own.
+func (b *Bot) withRecentThreads(ctx context.Context, own thread, question *message) (thread, error) {
+	if question.ChannelType != "im" || len(own.messages) > maxRecentThreads {
+		return own, nil
+	}
+
+	since := slacktext.Time(question.thread()).Add(-followUpTime)
+	page, err := b.listMessages(ctx, "conversations.history", url.Values{
+		"channel": {question.Channel},
+		"latest":  {question.thread()},
+		"limit":   {strconv.Itoa(maxRecentThreads)},
+	})
+	if err != nil {
+		return own, err
+	}
+
+	all := thread{messages: own.messages, replies: make(map[string]string)}
+	maps.Copy(all.replies, own.replies)
+	for _, first := range page.Messages { // the latest first
+		if first.thread() >= question.thread() || first.thread() != first.Timestamp { // a reply that was also sent here
+			continue
+		}
+		if slacktext.Time(first.Timestamp).Before(since) {
+			break
+		}
+
+		t, err := b.readThread(ctx, question.Channel, first.Timestamp)
+		if err != nil {
+			return own, err
+		}
+		all.messages = slices.Concat(t.messages, all.messages)
+		maps.Copy(all.replies, t.replies)
+	}
+	return all, nil
 }
 
 // citationMarks refer to sources that a later prompt numbers differently.
 var citationMarks = regexp.MustCompile(`\s(\[\d+\])+`)
 
-// addReply reads what [reply.blocks] has written.
-func (t thread) addReply(blocks []slack.Block) {
+// postedBlock is what the bot reads of the blocks that [reply.blocks] has written.
+type postedBlock struct {
+	Type string
+	ID   string `json:"block_id"`
+	Text struct{ Text string }
+}
+
+func (t thread) addReply(m *message) {
+	blocks := decode[[]postedBlock](m.Blocks)
 	if len(blocks) == 0 {
 		return
 	}
 
 	var texts []string
-	isAnswer := blocks[len(blocks)-1].BlockType() == slack.MBTAction
+	isAnswer := blocks[len(blocks)-1].Type == "actions"
 	for _, block := range blocks {
-		if section, ok := block.(*slack.SectionBlock); ok && isAnswer && section.Text != nil {
-			texts = append(texts, section.Text.Text)
+		if block.Type == "section" && isAnswer {
+			texts = append(texts, block.Text.Text)
 		}
 	}
 
-	question := strings.TrimPrefix(blocks[0].ID(), slackexport.ReplyBlockPrefix)
+	question := strings.TrimPrefix(blocks[0].ID, slackexport.ReplyBlockPrefix)
 	t.replies[question] = citationMarks.ReplaceAllString(unescape(strings.Join(texts, "\n")), "")
 }
 
-// historyOf returns the turns before a question. Messages that did not address the bot count too, because "is that
-// true?" may refer to them. It goes backwards, so that the latest files get the room.
-func (b *Bot) historyOf(ctx context.Context, t thread, question *slack.Msg, files *downloads) (turns []*v1.Turn) {
-	for _, m := range slices.Backward(t.messages) {
-		text := b.textOf(m)
-		if text == "" && len(m.Files) > 0 {
-			text = m.Files[0].Name
+// findQuestion returns what a message asks, and the thread before that. A bare mention asks the message above it.
+func (b *Bot) findQuestion(m *message, t thread) (content, thread) {
+	question, earlier := b.read(m), t.before(m)
+	if !question.isBare() || strings.Contains(question.text, "+1") { // that approves of an answer
+		return question, earlier
+	}
+
+	for _, above := range slices.Backward(earlier.messages) {
+		// The first message of a thread stays as a notice when it is deleted.
+		if question = b.read(above); !question.isBare() && above.Subtype != "tombstone" {
+			return question, earlier.before(above)
 		}
-		if text == "" || m.Timestamp >= question.Timestamp {
+	}
+	return question, earlier
+}
+
+// historyOf returns the turns of a thread. Messages that did not address the bot count too, because "is that true?" may
+// refer to them. It goes backwards, so that the latest files get the room.
+func (b *Bot) historyOf(ctx context.Context, t thread, files *downloads) (turns []*v1.Turn) {
+	var laterAnswer string // to a bare mention, and so to the message above it
+	for _, m := range slices.Backward(t.messages) {
+		said, answer := b.read(m), cmp.Or(laterAnswer, t.replies[m.Timestamp])
+		if laterAnswer = ""; said.isBare() {
+			laterAnswer = answer
 			continue
 		}
 
-		if len(turns) < maxTurns {
-			turns = append(turns, &v1.Turn{Question: clip.Bytes(text, maxTurnBytes), Answer: t.replies[m.Timestamp]})
-		}
-		files.fetch(ctx, m.Files, true)
+		turns = append(turns, &v1.Turn{Question: clip.Bytes(said.summary(), maxTurnBytes), Answer: answer})
+		files.fetch(ctx, said, true)
 	}
-
 	slices.Reverse(turns)
-	return turns
-}
 
-// textOf returns a message without the mention of the bot, and with the messages that it forwards.
-func (b *Bot) textOf(m *slack.Msg) string {
-	texts := []string{strings.ReplaceAll(m.Text, "<@"+b.self.UserID+">", "")}
-	for _, quoted := range m.Attachments {
-		texts = append(texts, quoted.Text)
+	// The first message stays, because it says what the thread is about.
+	if excess := len(turns) - maxTurns; excess > 0 {
+		turns = slices.Delete(turns, 1, 1+excess)
 	}
-	return strings.TrimSpace(unescape(strings.Join(texts, "\n\n")))
+	return turns
 }

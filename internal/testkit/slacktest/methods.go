@@ -66,7 +66,11 @@ func (s *Server) call(method string, r *http.Request) Object {
 	case cmp.Or(tokenOf(r), r.FormValue("token")) != BotToken:
 		return Object{"error": "invalid_auth"}
 	case method == "auth.test":
-		return Object{"team": "Acme", "team_id": team, "user": "granary", "user_id": BotUser, "bot_id": "B1"}
+		self := Object{"team": "Acme", "team_id": team, "user": "granary", "user_id": BotUser, "bot_id": "B1"}
+		if s.enterprise != "" {
+			self["enterprise_id"] = s.enterprise
+		}
+		return self
 	}
 
 	channel := s.channels[r.FormValue("channel")]
@@ -81,6 +85,8 @@ func (s *Server) call(method string, r *http.Request) Object {
 		return Object{"channel": channel}
 	case method == "conversations.replies":
 		return s.listReplies(r)
+	case method == "conversations.history":
+		return s.listHistory(r)
 	case method == "chat.postMessage":
 		return s.postMessage(r)
 	case method == "chat.postEphemeral":
@@ -100,6 +106,7 @@ func scopeOf(method string, channel Object) string {
 		"users.info":            "users:read",
 		"conversations.info":    kind + ":read",
 		"conversations.replies": kind + ":history",
+		"conversations.history": kind + ":history",
 		"chat.postMessage":      "chat:write",
 		"chat.postEphemeral":    "chat:write",
 		"reactions.add":         "reactions:write",
@@ -120,6 +127,21 @@ func (s *Server) listReplies(r *http.Request) Object {
 		page["response_metadata"] = Object{"next_cursor": strconv.Itoa(to)}
 	}
 	return page
+}
+
+// listHistory returns the messages outside threads that precede "latest", the newest first.
+func (s *Server) listHistory(r *http.Request) Object {
+	limit, _ := strconv.Atoi(cmp.Or(r.FormValue("limit"), "100"))
+
+	messages := []Object{}
+	for _, m := range slices.Backward(s.messages) {
+		ts, _ := m["ts"].(string)
+		isListed := m["channel"] == r.FormValue("channel") && threadOf(m) == ts && ts < r.FormValue("latest")
+		if isListed && len(messages) < limit {
+			messages = append(messages, m)
+		}
+	}
+	return Object{"messages": messages}
 }
 
 var mention = regexp.MustCompile(`<[@!#]`)

@@ -22,6 +22,9 @@ const (
 	AppToken = "xapp-test"
 	BotUser  = "UBOT"
 
+	// Enterprise is the organization of the workspace, once [Server.JoinGrid] has been called.
+	Enterprise = "E1"
+
 	team = "T1"
 )
 
@@ -37,6 +40,8 @@ type Server struct {
 
 	mu         sync.Mutex
 	serial     int
+	elapsed    time.Duration
+	enterprise string
 	users      map[string]Object
 	channels   map[string]Object
 	files      map[string]string
@@ -70,6 +75,20 @@ func Start(t testing.TB, scopes []string) *Server {
 	return s
 }
 
+// JoinGrid makes the workspace a part of Enterprise Grid, for the bots that start afterwards.
+func (s *Server) JoinGrid() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.enterprise = Enterprise
+}
+
+// Advance moves the clock that stamps messages.
+func (s *Server) Advance(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.elapsed += d
+}
+
 // SetUser adds NAME@example.com with the id NAME, and their direct messages as the channel "D" + NAME.
 func (s *Server) SetUser(name string, fields Object) {
 	s.SetChannel("D"+name, Object{"is_im": true, "user": name})
@@ -94,6 +113,17 @@ func (s *Server) Upload(name, content string) Object {
 	defer s.mu.Unlock()
 	s.files[name] = content
 	return Object{"id": "F1", "name": name, "size": len(content), "url_private": s.URL + "/files/" + name}
+}
+
+// Remark posts a message in a channel that does not mention the bot, which gets no event for it.
+func (s *Server) Remark(channel, user, text string, fields Object) Object {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	m := Object{"type": "message", "channel": channel, "user": user, "ts": s.newTimestamp(), "text": text}
+	maps.Copy(m, fields)
+	s.messages = append(s.messages, m)
+	return m
 }
 
 // Say posts a message to the bot, and returns its event.
@@ -186,7 +216,7 @@ func (s *Server) thread(channel, ts any) []Object {
 
 func (s *Server) newTimestamp() string {
 	s.serial++
-	return fmt.Sprintf("1800000000.%06d", s.serial)
+	return fmt.Sprintf("%d.%06d", 1_800_000_000+int(s.elapsed.Seconds()), s.serial)
 }
 
 // await polls a condition under the lock.
