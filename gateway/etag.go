@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
 )
 
 // cacheReads lets HTTP caches revalidate reads: a GET of an RPC without side effects carries an ETag, and answers 304
@@ -74,6 +75,7 @@ func (s *taggedStream) Send(msg any) error {
 	h.Set("ETag", tag)
 	h.Set("Cache-Control", "private, no-cache")
 	h.Set("Vary", "Authorization")
+	h.Add("Vary", rpc.HeaderMember)
 	had := noneMatch(info.RequestHeader().Values("If-None-Match"), tag)
 	s.reads.count(had)
 	if had {

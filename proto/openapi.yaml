@@ -9060,6 +9060,9 @@ components:
         actForMembers:
           description: The key can search and ask on behalf of members.
           type: boolean
+        requireMember:
+          description: Each request must name a member.
+          type: boolean
         publicKey:
           $ref: "#/components/schemas/PublicKey"
           description: Set only for a public key.
@@ -9233,6 +9236,13 @@ components:
           type: boolean
         trial:
           description: Marks a test question, which is excluded from analytics, as in SearchRequest.
+          type: boolean
+        task:
+          description: |-
+            Marks the question as a chat front end's own task, such as writing a title. The LLM gets it with the
+            assistant's instructions and the style, and its reply is one statement. Nothing is searched, logged or
+            stored, so it cannot be combined with store, conversationId, previousAnswerId, history or attachments.
+            It needs the same permission as instructions.
           type: boolean
         clientData:
           description: |-
@@ -10895,9 +10905,14 @@ components:
           type: boolean
         actForMembers:
           description: |-
-            Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
-            token is then {secret}.member.{address in base64url}. Restricted documents need allDocuments in
-            each of the key's grants. Only an admin of the tenant can set it.
+            Lets the key search and ask on behalf of any member, with the permissions that both have. Send their
+            address in the header Granary-Member, or use the bearer token {secret}.member.{address in base64url}.
+            Restricted documents need allDocuments in each of the key's grants. Only an admin of the tenant can set it.
+          type: boolean
+        requireMember:
+          description: |-
+            With actForMembers only: refuses a request that names no member, except WhoAmI and
+            ListKnowledgeBases. It cannot be combined with createScopedTokens.
           type: boolean
     CreateApiKeyResponse:
       type: object
@@ -12886,6 +12901,8 @@ components:
                       - MASTER_KEY_MISSING
                       - MEMBER_DEACTIVATED
                       - MEMBER_EXISTS
+                      - MEMBER_HEADER_INVALID
+                      - MEMBER_HEADER_NOT_ALLOWED
                       - MEMBER_NOT_FOUND
                       - MEMBER_REQUIRED
                       - NODE_NOT_FOUND

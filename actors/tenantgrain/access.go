@@ -66,6 +66,7 @@ func (g *tenantGrain) getAccess(h *nodev1.Header, op *nodev1.TenantCall_GetAcces
 			CallsPerMinute:     k.CallsPerMinute,
 			CreateScopedTokens: k.CreateScopedTokens,
 			ActForMembers:      k.ActForMembers,
+			RequireMember:      k.RequireMember,
 			PublicKey:          publicKeyProto(g.tenant, k),
 		}
 	}
@@ -172,6 +173,7 @@ func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 		CallsPerMinute:     q.GetCallsPerMinute(),
 		CreateScopedTokens: q.GetCreateScopedTokens(),
 		ActForMembers:      q.GetActForMembers(),
+		RequireMember:      q.GetRequireMember(),
 		Expires:            wire.TimeOf(q.GetExpireTime()),
 	}
 	for _, a := range q.GetGrants() {
@@ -219,6 +221,7 @@ func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
 		CallsPerMinute:     k.CallsPerMinute,
 		CreateScopedTokens: k.CreateScopedTokens,
 		ActForMembers:      k.ActForMembers,
+		RequireMember:      k.RequireMember,
 		PublicKey:          publicKeyProto(g.tenant, k),
 	}
 	if at := g.keyUses[k.ID]; at > 0 {

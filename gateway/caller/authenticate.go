@@ -109,7 +109,10 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 			return errors.New("gateway: call without call info")
 		}
 
-		credentials := info.RequestHeader().Values("Authorization")
+		credentials := credentialHeaders{
+			authorization: info.RequestHeader().Values("Authorization"),
+			member:        info.RequestHeader().Values(rpc.HeaderMember),
+		}
 		expires, err := auth.identify(ctx, spec, credentials, who)
 
 		// Only the message of a search tells whether it takes stale results, or waits for its tenant like any other call.
@@ -166,23 +169,31 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 	}
 }
 
+// credentialHeaders are the values of the request headers that say who calls.
+type credentialHeaders struct{ authorization, member []string }
+
 func (auth *Authenticator) identify(
 	ctx context.Context,
 	spec connect.Spec,
-	headers []string,
+	headers credentialHeaders,
 	who credentialKind,
 ) (time.Time, error) {
-	if len(headers) == 0 {
+	if len(headers.authorization) == 0 {
 		return time.Time{}, auth.rejectCredential(ctx, errNoCredential)
 	}
-	token, ok := BearerToken(headers[0])
-	if !ok || len(headers) != 1 {
+	token, ok := BearerToken(headers.authorization[0])
+	if !ok || len(headers.authorization) != 1 {
 		return time.Time{}, auth.rejectCredential(ctx, errNoBearer)
 	}
+
 	expires, err := who.verify(ctx, spec, token, FromContext(ctx))
 	if err == nil && !expires.IsZero() && !auth.now().Before(expires) {
 		err = errExpired
 	}
+	if err == nil {
+		err = auth.followMemberHeader(ctx, spec.Procedure, headers.member)
+	}
+
 	if err == nil || ctx.Err() != nil || IsUnavailable(err) || IsLockedOut(err) {
 		return expires, err
 	}

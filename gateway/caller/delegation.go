@@ -15,8 +15,8 @@ import (
 )
 
 // A delegated key is an API key that acts for a person, as a chat bot does. Its bearer token is KEY.AUDIENCE.ADDRESS,
-// with the address in base64url. A header or a field could be dropped by a proxy, an adapter or a node of an earlier
-// release, which would leave the call with all of the key's permissions. A token that is not understood is rejected.
+// with the address in base64url. Nothing on the way can drop a part of it, and a token that is not understood is
+// rejected. Clients that cannot build such a token name the member in a header, see member_header.go.
 
 // Who will read the response.
 const (
@@ -38,10 +38,14 @@ func parseDelegation(suffix string) (delegation, error) {
 	address := tenant.NormalizeEmail(string(decoded))
 
 	isAudience := audience == audienceMember || audience == audiencePublic
-	if err != nil || !isAudience || !ValidSubject(address) || !principal.IsAddress(address) {
+	if err != nil || !isAudience || !isPersonsAddress(address) {
 		return delegation{}, errDelegationMalformed
 	}
 	return delegation{audience: audience, address: address}, nil
+}
+
+func isPersonsAddress(address string) bool {
+	return ValidSubject(address) && principal.IsAddress(address)
 }
 
 // delegationRefusal denies a valid key to act for a person. Its holder is told why.
@@ -77,15 +81,24 @@ func (auth *Authenticator) admitDelegated(ctx context.Context, key, suffix strin
 	if !p.Expires.IsZero() && !auth.now().Before(p.Expires) {
 		return Principal{}, errExpired
 	}
-	if p.delegation, err = parseDelegation(suffix); err != nil {
+	d, err := parseDelegation(suffix)
+	if err != nil {
 		return Principal{}, err
 	}
 
-	t, err := auth.lookupKey(ctx, p.Tenant, p.KeyID)
-	if err == nil {
-		err = auth.actForPerson(ctx, &p, t.access)
-	}
+	err = auth.delegateKey(ctx, &p, d)
 	return p, err
+}
+
+// delegateKey makes an admitted API key act for a person.
+func (auth *Authenticator) delegateKey(ctx context.Context, p *Principal, d delegation) error {
+	t, err := auth.lookupKey(ctx, p.Tenant, p.KeyID)
+	if err != nil {
+		return err
+	}
+
+	p.delegation = d
+	return auth.actForPerson(ctx, p, t.access)
 }
 
 // actForPerson sets the subject, the grants and the reader of a delegated key. key is what the tenant says of the key.

@@ -80,6 +80,9 @@ func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principa
 		KeyID:    k.ID,
 		calls:    t.calls,
 		keyLimit: a.GetKey().GetCallsPerMinute(),
+
+		actsForMembers: a.GetKey().GetActForMembers(),
+		requiresMember: a.GetKey().GetRequireMember(),
 	}
 	p.noteTenant(a, t.checkedAt)
 	if end := a.GetKey().GetExpireTime(); end != nil {

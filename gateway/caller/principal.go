@@ -92,8 +92,10 @@ type Principal struct {
 	App      string // the id of the connected app that calls as Member; "" for other credentials
 	appScope string // the only knowledge base that the app may read; "" for all of the member's
 
-	delegation delegation // for whom an API key acts
-	memberID   string     // of the member for whom it acts
+	actsForMembers bool       // the credential is an API key that may do so
+	requiresMember bool       // and that may not act for itself
+	delegation     delegation // for whom it acts
+	memberID       string     // of the member for whom it acts
 
 	// ProviderVersion is set if the tenant's own identity provider issued the token, or the parent of a scoped token.
 	ProviderVersion   int64

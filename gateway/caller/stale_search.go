@@ -18,7 +18,7 @@ import (
 func (auth *Authenticator) servingStale(
 	next connect.ServerFunc,
 	search *peekedSearch,
-	credentials []string,
+	credentials credentialHeaders,
 	who credentialKind,
 ) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, _ connect.ServerStream) (err error) {

@@ -33,7 +33,9 @@ const headerRequestID = "X-Request-Id"
 
 // requestHeaders are the request headers that are copied to each call. Idempotency-Key is not, because a request that
 // makes two changes would use it for both. An adapter sets the request_id of one change instead.
-var requestHeaders = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For", rpc.HeaderWidening}
+var requestHeaders = []string{
+	"Authorization", rpc.HeaderMember, "Origin", "Traceparent", "X-Forwarded-For", rpc.HeaderWidening,
+}
 
 // responseHeaders are the calls' response headers that are copied to the HTTP response.
 var responseHeaders = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/gateway/rpc"
 )
 
 // normalize reduces spellings such as asUser, as_user, as_user[user] and X-Granary-As-User to one.
@@ -120,7 +122,8 @@ func InURLOrHeader(r *http.Request, skip ...string) string {
 	}
 
 	for name := range r.Header {
-		if IsName(name) || strings.Contains(name, "Granary") && NamesReader(name) {
+		isMisspelledMember := normalize(name) == "member" && name != rpc.HeaderMember
+		if IsName(name) || strings.Contains(name, "Granary") && (NamesReader(name) || isMisspelledMember) {
 			return name
 		}
 	}

@@ -75,6 +75,9 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	if req.GetActForMembers() && !s.Allows(kb.FeatureDelegatedKeys) {
 		return nil, kb.UpgradeUnfinished()
 	}
+	if req.GetRequireMember() && !s.Allows(kb.FeatureMemberHeader) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	isSCIM := func(g *v1.AccessGrant) bool { return g.GetRole() == string(tenant.RoleSCIM) }
 	if slices.ContainsFunc(req.GetGrants(), isSCIM) && !s.Allows(kb.FeatureSCIMRole) {
 		return nil, kb.UpgradeUnfinished()

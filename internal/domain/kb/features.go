@@ -93,6 +93,7 @@ const (
 	FeatureFollowingRules
 	FeatureFormerSubjects
 	FeatureAttachmentContent
+	FeatureMemberHeader
 
 	FeatureLiveRestore
 
@@ -214,6 +215,8 @@ var features = [featureCount]struct {
 
 	// An earlier release would leave them out of a user's export.
 	FeatureAttachmentContent: {FormatNinth, "keeping attached spreadsheets and pictures for follow-ups"},
+	// An earlier release would ignore both, and let the key act for itself.
+	FeatureMemberHeader: {FormatNinth, "the header `Granary-Member`, and API keys that require a member"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -35,6 +35,7 @@ type APIKey struct {
 	CallsPerMinute     int32 `json:"calls_per_minute,omitempty"`     // 0: only the tenant's limit applies
 	CreateScopedTokens bool  `json:"create_scoped_tokens,omitempty"` // allowed without the admin role
 	ActForMembers      bool  `json:"act_for_members,omitempty"`      // see [DelegatedGrants]
+	RequireMember      bool  `json:"require_member,omitempty"`       // it never acts for itself
 
 	Public *PublicKey `json:"public,omitempty"` // set for a public key, which has no MAC
 }
@@ -221,6 +222,9 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 	case !k.Expires.IsZero() && !k.Expires.After(now):
 		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
 			"expire_time must be in the future")
+	case k.RequireMember && (!k.ActForMembers || k.CreateScopedTokens):
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"A key that requires a member must act for members, and cannot create scoped tokens.")
 	}
 	if err := t.checkKeyGrants(giver, k); err != nil {
 		return nil, err

@@ -96,7 +96,9 @@ func keyPermissions(k *granaryv1.ApiKey) string {
 	if k.GetCreateScopedTokens() {
 		text += ", can create scoped tokens"
 	}
-	if k.GetActForMembers() {
+	if k.GetRequireMember() {
+		text += ", acts only for members"
+	} else if k.GetActForMembers() {
 		text += ", can act for members"
 	}
 	return text
@@ -182,6 +184,8 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		"let the key create scoped tokens for any user, without the admin role")
 	actForMembers := cmd.Flags().Bool("act-for-members", false,
 		"let the key search and ask on behalf of members; their restricted documents also need --all-documents")
+	requireMember := cmd.Flags().Bool("require-member", false,
+		"like --act-for-members, and refuse requests that name no member, such as in the Granary-Member header")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.CreateApiKeyRequest{
 			DisplayName:        strings.Join(args, ""),
@@ -189,7 +193,8 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 			RequestId:          cmdutil.RequestID(),
 			CallsPerMinute:     *rate,
 			CreateScopedTokens: *delegate,
-			ActForMembers:      *actForMembers,
+			ActForMembers:      *actForMembers || *requireMember,
+			RequireMember:      *requireMember,
 		}
 		var err error
 		if req.ExpireTime, err = cmdutil.ParseExpiry(*expires, time.Now()); err != nil {
@@ -203,7 +208,14 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 				resource.KeyID(k.GetName()),
 			)
 		}
-		if k := res.GetApiKey(); err == nil && k.GetActForMembers() != *actForMembers {
+		if k := res.GetApiKey(); err == nil && k.GetRequireMember() != *requireMember {
+			return fmt.Errorf(
+				"the server is too old for --require-member, and created the key without it; "+
+					"run: granary key revoke %s",
+				resource.KeyID(k.GetName()),
+			)
+		}
+		if k := res.GetApiKey(); err == nil && k.GetActForMembers() != req.GetActForMembers() {
 			return fmt.Errorf(
 				"the server is too old for --act-for-members, and created the key without it; run: granary key revoke %s",
 				resource.KeyID(k.GetName()),

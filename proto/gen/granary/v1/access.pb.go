@@ -293,6 +293,8 @@ type ApiKey struct {
 	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
 	// The key can search and ask on behalf of members.
 	ActForMembers bool `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
+	// Each request must name a member.
+	RequireMember bool `protobuf:"varint,23,opt,name=require_member,json=requireMember,proto3" json:"require_member,omitempty"`
 	// Set only for a public key.
 	PublicKey     *PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -399,6 +401,13 @@ func (x *ApiKey) GetActForMembers() bool {
 	return false
 }
 
+func (x *ApiKey) GetRequireMember() bool {
+	if x != nil {
+		return x.RequireMember
+	}
+	return false
+}
+
 func (x *ApiKey) GetPublicKey() *PublicKey {
 	if x != nil {
 		return x.PublicKey
@@ -419,10 +428,13 @@ type CreateApiKeyRequest struct {
 	// Lets the key create scoped tokens without the admin role. It can then act for any user and
 	// group, in the knowledge bases that it can view.
 	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
-	// Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
-	// token is then {secret}.member.{address in base64url}. Restricted documents need all_documents in
-	// each of the key's grants. Only an admin of the tenant can set it.
+	// Lets the key search and ask on behalf of any member, with the permissions that both have. Send their
+	// address in the header Granary-Member, or use the bearer token {secret}.member.{address in base64url}.
+	// Restricted documents need all_documents in each of the key's grants. Only an admin of the tenant can set it.
 	ActForMembers bool `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
+	// With act_for_members only: refuses a request that names no member, except WhoAmI and
+	// ListKnowledgeBases. It cannot be combined with create_scoped_tokens.
+	RequireMember bool `protobuf:"varint,23,opt,name=require_member,json=requireMember,proto3" json:"require_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -502,6 +514,13 @@ func (x *CreateApiKeyRequest) GetCreateScopedTokens() bool {
 func (x *CreateApiKeyRequest) GetActForMembers() bool {
 	if x != nil {
 		return x.ActForMembers
+	}
+	return false
+}
+
+func (x *CreateApiKeyRequest) GetRequireMember() bool {
+	if x != nil {
+		return x.RequireMember
 	}
 	return false
 }
@@ -2315,7 +2334,7 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\x12\x16\n" +
 	"\x06member\x18Z \x01(\tR\x06member\x12)\n" +
 	"\x10password_session\x18[ \x01(\bR\x0fpasswordSession\x12.\n" +
-	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\x86\x04\n" +
+	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\xad\x04\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +
@@ -2329,9 +2348,10 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x0elast_used_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\flastUsedTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
 	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
-	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x125\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x12%\n" +
+	"\x0erequire_member\x18\x17 \x01(\bR\rrequireMember\x125\n" +
 	"\n" +
-	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"\xf6\x02\n" +
+	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"\x9d\x03\n" +
 	"\x13CreateApiKeyRequest\x12+\n" +
 	"\fdisplay_name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12;\n" +
 	"\x06grants\x18\x02 \x03(\v2\x17.granary.v1.AccessGrantB\n" +
@@ -2342,7 +2362,8 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x125\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x120\n" +
 	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
-	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\"[\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x12%\n" +
+	"\x0erequire_member\x18\x17 \x01(\bR\rrequireMember\"[\n" +
 	"\x14CreateApiKeyResponse\x12+\n" +
 	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\"I\n" +

@@ -147,6 +147,11 @@ type AskRequest struct {
 	RepeatFound bool `protobuf:"varint,13,opt,name=repeat_found,json=repeatFound,proto3" json:"repeat_found,omitempty"`
 	// Marks a test question, which is excluded from analytics, as in SearchRequest.
 	Trial bool `protobuf:"varint,322,opt,name=trial,proto3" json:"trial,omitempty"`
+	// Marks the question as a chat front end's own task, such as writing a title. The LLM gets it with the
+	// assistant's instructions and the style, and its reply is one statement. Nothing is searched, logged or
+	// stored, so it cannot be combined with store, conversation_id, previous_answer_id, history or attachments.
+	// It needs the same permission as instructions.
+	Task bool `protobuf:"varint,30,opt,name=task,proto3" json:"task,omitempty"`
 	// With store only: your own data, which GetAnswer returns.
 	ClientData string `protobuf:"bytes,323,opt,name=client_data,json=clientData,proto3" json:"client_data,omitempty"`
 	// The user's time zone, which decides what "today" and "yesterday" mean: an IANA name such as
@@ -367,6 +372,13 @@ func (x *AskRequest) GetRepeatFound() bool {
 func (x *AskRequest) GetTrial() bool {
 	if x != nil {
 		return x.Trial
+	}
+	return false
+}
+
+func (x *AskRequest) GetTask() bool {
+	if x != nil {
+		return x.Task
 	}
 	return false
 }
@@ -1408,8 +1420,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xfc\n" +
-	"\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\x90\v\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12$\n" +
@@ -1440,7 +1451,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x1a\n" +
 	"\bprogress\x18\f \x01(\bR\bprogress\x12!\n" +
 	"\frepeat_found\x18\r \x01(\bR\vrepeatFound\x12\x15\n" +
-	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12+\n" +
+	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12\x12\n" +
+	"\x04task\x18\x1e \x01(\bR\x04task\x12+\n" +
 	"\vclient_data\x18\xc3\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\n" +
 	"clientData\x12$\n" +
 	"\ttime_zone\x18P \x01(\tB\a\xbaH\x04r\x02\x18@R\btimeZone\x12D\n" +

@@ -75,6 +75,8 @@ class ApiKey(Message):
     create_scoped_tokens: bool = False
     # The key can search and ask on behalf of members.
     act_for_members: bool = False
+    # Each request must name a member.
+    require_member: bool = False
     # Set only for a public key.
     public_key: PublicKey | None = None
 
@@ -93,10 +95,13 @@ class CreateApiKeyRequest(Message):
     # Lets the key create scoped tokens without the admin role. It can then act for any user and
     # group, in the knowledge bases that it can view.
     create_scoped_tokens: bool = False
-    # Lets the key search and ask on behalf of any member, with the permissions that both have. The bearer
-    # token is then {secret}.member.{address in base64url}. Restricted documents need all_documents in
-    # each of the key's grants. Only an admin of the tenant can set it.
+    # Lets the key search and ask on behalf of any member, with the permissions that both have. Send their
+    # address in the header Granary-Member, or use the bearer token {secret}.member.{address in base64url}.
+    # Restricted documents need all_documents in each of the key's grants. Only an admin of the tenant can set it.
     act_for_members: bool = False
+    # With act_for_members only: refuses a request that names no member, except WhoAmI and
+    # ListKnowledgeBases. It cannot be combined with create_scoped_tokens.
+    require_member: bool = False
 
 
 class CreateApiKeyResponse(Message):

@@ -90,6 +90,11 @@ class AskRequest(Message):
     repeat_found: bool = False
     # Marks a test question, which is excluded from analytics, as in SearchRequest.
     trial: bool = False
+    # Marks the question as a chat front end's own task, such as writing a title. The LLM gets it with the
+    # assistant's instructions and the style, and its reply is one statement. Nothing is searched, logged or
+    # stored, so it cannot be combined with store, conversation_id, previous_answer_id, history or attachments.
+    # It needs the same permission as instructions.
+    task: bool = False
     # With store only: your own data, which GetAnswer returns.
     client_data: str = ""
     # The user's time zone, which decides what "today" and "yesterday" mean: an IANA name such as

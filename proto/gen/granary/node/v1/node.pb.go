@@ -9005,6 +9005,7 @@ type KeyRecord struct {
 	CallsPerMinute     int32         `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
 	CreateScopedTokens bool          `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
 	ActForMembers      bool          `protobuf:"varint,22,opt,name=act_for_members,json=actForMembers,proto3" json:"act_for_members,omitempty"`
+	RequireMember      bool          `protobuf:"varint,23,opt,name=require_member,json=requireMember,proto3" json:"require_member,omitempty"`
 	PublicKey          *v1.PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -9085,6 +9086,13 @@ func (x *KeyRecord) GetCreateScopedTokens() bool {
 func (x *KeyRecord) GetActForMembers() bool {
 	if x != nil {
 		return x.ActForMembers
+	}
+	return false
+}
+
+func (x *KeyRecord) GetRequireMember() bool {
+	if x != nil {
+		return x.RequireMember
 	}
 	return false
 }
@@ -15153,7 +15161,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\tR\asession\"@\n" +
 	"\x16RepeatMemberRevocation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xbf\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xe6\x02\n" +
 	"\tKeyRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\fR\x03mac\x12\x18\n" +
@@ -15162,7 +15170,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"expireTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
 	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x12&\n" +
-	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x125\n" +
+	"\x0fact_for_members\x18\x16 \x01(\bR\ractForMembers\x12%\n" +
+	"\x0erequire_member\x18\x17 \x01(\bR\rrequireMember\x125\n" +
 	"\n" +
 	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"z\n" +
 	"\rOnboardTenant\x129\n" +

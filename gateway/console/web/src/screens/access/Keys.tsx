@@ -35,7 +35,7 @@ const columns: Columns<ApiKey> = {
       <Grants grants={key.grants} />
       {key.publicKey && <Subtext>public key, for anyone</Subtext>}
       {key.createScopedTokens && <Subtext>can create scoped tokens</Subtext>}
-      {key.actForMembers && <Subtext>can act for members</Subtext>}
+      {key.actForMembers && <Subtext>{key.requireMember ? "acts only" : "can act"} for members</Subtext>}
       {key.callsPerMinute > 0 && <Subtext>{key.callsPerMinute} calls per minute</Subtext>}
     </>
   ),
@@ -113,7 +113,8 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
           expireTime,
           callsPerMinute: Number(form.get("rate")),
           createScopedTokens: form.has("delegate"),
-          actForMembers: form.has("actForMembers"),
+          actForMembers: form.has("actForMembers") || form.has("requireMember"),
+          requireMember: form.has("requireMember"),
         };
       }}
     >
@@ -132,6 +133,11 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
           name="actForMembers"
           label="Can search and ask on behalf of members"
           description="For a chat bot. A member's restricted documents also need “See all documents”."
+        />
+        <Checkbox
+          name="requireMember"
+          label="Acts only for members"
+          description="For a chat front end. Each request must name a member, such as in the Granary-Member header."
         />
       </RoleField>
       <NativeSelect
