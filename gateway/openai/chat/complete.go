@@ -71,10 +71,10 @@ func finishOf(e *v1.AnswerEnd) *string {
 func (s server) complete(w http.ResponseWriter, r *http.Request) {
 	var in request
 	err := s.api.Read(w, r, &in)
-	var ask *v1.AskRequest
+	var asked conversation.Request
 	if err == nil {
 		s.api.LoadFiles(r.Context(), in.Messages)
-		ask, err = in.question()
+		asked, err = in.question(r.Header)
 	}
 	if err != nil {
 		s.api.Reject(w, r, err)
@@ -82,7 +82,7 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	relay, err := s.api.Ask(ctx, w, ask, in.ReasoningEffort)
+	relay, err := s.api.Ask(ctx, w, asked.Ask, in.ReasoningEffort)
 	if err != nil {
 		wire.Fail(w, err)
 		return
@@ -93,6 +93,8 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		head:  completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model},
 	}
 	if in.Stream {
+		// Open WebUI appends the sources of a stream to its own. Those of a whole answer replace them.
+		c.text.skipped = asked.OwnSources
 		c.stream(in.StreamOptions.IncludeUsage)
 	} else if err := c.whole(); err != nil {
 		wire.Fail(w, err)

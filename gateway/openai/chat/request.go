@@ -2,11 +2,11 @@ package chat
 
 import (
 	"encoding/json"
+	"net/http"
 	"strings"
 
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // request has the fields that are read. Others, such as the temperature, are the operator's to decide, or do not apply.
@@ -33,26 +33,42 @@ type request struct {
 }
 
 // question returns the request for the API.
-func (r request) question() (*v1.AskRequest, error) {
+func (r request) question(header http.Header) (conversation.Request, error) {
+	if err := r.check(); err != nil {
+		return conversation.Request{}, err
+	}
+
+	out, err := conversation.NewRequest(conversation.Chat{
+		Messages:   r.Messages,
+		Param:      "messages",
+		Options:    r.Granary,
+		Header:     header,
+		IsStreamed: r.Stream,
+	})
+	if err != nil {
+		return out, err
+	}
+
+	conversation.SetKnowledgeBases(out.Ask, strings.Split(r.Model, ","))
+	out.Ask.MaxTokens = max(r.MaxTokens, r.MaxCompletionTokens)
+	return out, r.Apply(out.Ask)
+}
+
+// check rejects what would change the meaning of the response if it were ignored.
+func (r request) check() error {
 	switch {
 	case r.Model == "":
-		return nil, wire.Invalid("model", "Missing required parameter: 'model'. Set it to a knowledge base id.")
+		return wire.Invalid("model", "Missing required parameter: 'model'. Set it to a knowledge base id.")
 	case r.N > 1:
-		return nil, wire.Invalid("n", "Only one choice per request is supported: 'n' must be 1.")
+		return wire.Invalid("n", "Only one choice per request is supported: 'n' must be 1.")
 	case r.ResponseFormat.Type != "" && r.ResponseFormat.Type != "text":
-		return nil, wire.Invalid("response_format", "Only text responses are supported.")
+		return wire.Invalid("response_format", "Only text responses are supported.")
 	case forcesCall(r.ToolChoice):
-		return nil, wire.ForcedFunction("tool_choice")
+		return wire.ForcedFunction("tool_choice")
 	case forcesCall(r.FunctionCall):
-		return nil, wire.ForcedFunction("function_call")
+		return wire.ForcedFunction("function_call")
 	}
-	out, err := conversation.NewRequest(r.Granary, "messages", r.Messages)
-	if err != nil {
-		return nil, err
-	}
-	conversation.SetKnowledgeBases(out, strings.Split(r.Model, ","))
-	out.MaxTokens = max(r.MaxTokens, r.MaxCompletionTokens)
-	return out, r.Apply(out)
+	return nil
 }
 
 // forcesCall reports whether a tool choice rules out an answer in text. Tools that are only offered can be ignored.

@@ -29,7 +29,7 @@ func TestAForcedFunctionIsRefused_L1(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		switch _, err := r.question(); {
+		switch _, err := r.question(nil); {
 		case err == nil && wantParam != "":
 			t.Errorf("%s is ignored", field)
 		case err != nil && (wantParam == "" || wire.ErrorOf(err).Param != wantParam):

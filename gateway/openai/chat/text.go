@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/gateway/inprocess"
@@ -47,6 +48,7 @@ type text struct {
 	corrections []*v1.Correction
 	numbers     map[int32]int
 	sources     []source
+	skipped     int  // numbers that the front end has given to sources of its own
 	joined      bool // no separator precedes the next statement
 }
 
@@ -62,7 +64,7 @@ func (t *text) cite(hit int32) int {
 		link = ""
 	}
 	s := source{
-		Source:    sourceName{fmt.Sprintf("%s#%d-%d", passages.SourceOf(h), h.GetStart(), h.GetEnd()), nameOf(h), link},
+		Source:    sourceName{t.newSourceID(h), nameOf(h), link},
 		Document:  []string{h.GetText()},
 		Distances: []float64{h.GetScore()},
 	}
@@ -84,8 +86,18 @@ func (t *text) cite(hit int32) int {
 	if t.numbers == nil {
 		t.numbers = map[int32]int{}
 	}
-	t.numbers[hit] = len(t.sources)
-	return len(t.sources)
+	t.numbers[hit] = t.skipped + len(t.sources)
+	return t.numbers[hit]
+}
+
+// newSourceID returns an id that no other source has. Open WebUI merges sources with the same id, which would shift all
+// later numbers. Calculations and lists of documents have no place that tells them apart.
+func (t *text) newSourceID(h *v1.Hit) string {
+	id := fmt.Sprintf("%s#%d-%d", passages.SourceOf(h), h.GetStart(), h.GetEnd())
+	if slices.ContainsFunc(t.sources, func(s source) bool { return s.Source.ID == id }) {
+		return fmt.Sprintf("%s/%d", id, len(t.sources)+1)
+	}
+	return id
 }
 
 // statement renders a statement with its citations.
@@ -125,7 +137,7 @@ func (t *text) end(e *v1.AnswerEnd) string {
 		if s.Source.URL != "" {
 			name = "[" + name + "](" + s.Source.URL + ")"
 		}
-		out += fmt.Sprintf("- [%d] %s\n", i+1, name)
+		out += fmt.Sprintf("- [%d] %s\n", t.skipped+i+1, name)
 	}
 	return out + note
 }

@@ -27,3 +27,15 @@ func TestAnAnswerEndsWithTheCorrectionsOfItsQuestion_K3(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestL12_EachSourceHasANumberAndAnIDOfItsOwn(t *testing.T) {
+	answer := text{skipped: 2, hits: []*v1.Hit{{DisplayName: "Count"}, {DisplayName: "Sum"}}}
+
+	said := answer.statement(&v1.AnswerStatement{Text: "So.", Citations: []*v1.Citation{{Hit: 2}, {Hit: 1}}})
+	if all := said + answer.end(nil); all != "So. [3][4]\n\n**Sources**\n\n- [3] Sum\n- [4] Count\n" {
+		t.Errorf("got %q", all)
+	}
+	if a, b := answer.sources[0].Metadata[0], answer.sources[1].Metadata[0]; a.Source == b.Source {
+		t.Errorf("Open WebUI would merge both sources, whose id is %q", a.Source)
+	}
+}

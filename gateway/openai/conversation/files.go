@@ -31,7 +31,8 @@ type file struct {
 	name      string
 	mediaType string
 	content   []byte
-	err       error // why it has no content; it matters only in the last message
+	text      string // instead of content, if the front end has extracted it
+	err       error  // why it has no content; it matters only in the last message
 }
 
 // decode accepts a data URL, or plain base64.
@@ -53,23 +54,14 @@ func (p filePart) decode() *file {
 	return f
 }
 
-// attachmentsOf returns the files of a chat whose last message is the question.
-func attachmentsOf(dialog []Message) (out []*v1.Attachment, _ error) {
-	for i, m := range dialog {
-		isEarlier := i < len(dialog)-1
-		for _, f := range m.Content.files {
-			if f.err != nil && !isEarlier {
-				return nil, f.err
-			}
-			out = append(out, &v1.Attachment{
-				Name:       attachmentName(f.name),
-				MediaType:  clip.Bytes(f.mediaType, maxNameBytes),
-				Content:    f.content,
-				BestEffort: isEarlier,
-			})
-		}
+func (f *file) attachment(isBestEffort bool) *v1.Attachment {
+	return &v1.Attachment{
+		Name:       attachmentName(f.name),
+		MediaType:  clip.Bytes(f.mediaType, maxNameBytes),
+		Content:    f.content,
+		Text:       f.text,
+		BestEffort: isBestEffort,
 	}
-	return out, nil
 }
 
 func attachmentName(name string) string {

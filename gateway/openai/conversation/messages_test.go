@@ -16,7 +16,8 @@ func parse(chat string) (*v1.AskRequest, error) {
 	if err := json.Unmarshal([]byte(chat), &messages); err != nil {
 		return nil, err
 	}
-	return NewRequest(json.RawMessage(`{"knowledgeBase":"handbook"}`), "messages", messages)
+	got, err := NewRequest(Chat{Messages: messages, Param: "messages", Options: []byte(`{"knowledgeBase":"handbook"}`)})
+	return got.Ask, err
 }
 
 const picture = `{"type":"image_url","image_url":{"url":"data:image/png;base64,AAAA"}}`

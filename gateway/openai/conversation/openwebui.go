@@ -1,6 +1,7 @@
 package conversation
 
 import (
+	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/lazyregexp"
@@ -16,43 +17,101 @@ const (
 )
 
 var (
-	// sourcesStart recognizes a template that an admin has reworded.
-	sourcesStart = lazyregexp.New(`<context>\s*<source id="\d+"`)
+	// sourcesStart recognizes a template that an admin has reworded, even one without the context's tags.
+	sourcesStart = lazyregexp.New(`<context>\s*<source id="\d+"|<source id="1"[^\n]* resource-id="`)
+	sourcesEnd   = lazyregexp.New(`</source>\s*</context>`)
+
 	// sourceTag matches a passage. Its groups are the attributes, which are equal within a file, and the text.
 	sourceTag  = lazyregexp.New(`(?s)<source((?: [^\n>]*)?)>(.*?)</source>\s*(?:\n|$)`)
 	sourceName = lazyregexp.New(` name="([^"]+)"`)
+	sourceID   = lazyregexp.New(`(?m)^\s*<source id="(\d+)"`)
+
+	// fileList precedes the words of each message that came with files. It has their ids, for Open WebUI's own tools.
+	fileList = lazyregexp.New(`^(\s*)<attached_files>\n(?:<file [^\n]*/>\n)+</attached_files>\s*`)
 )
 
-// splitContext separates a message's own words from the text of the files in it, which is "" if there is none.
-func splitContext(message string) (own, context string) {
-	start, end := strings.Index(message, contextStart), strings.LastIndex(message, contextEnd)
-	if at := sourcesStart.FindStringIndex(message); at != nil {
-		start = at[0]
-	} else if !strings.HasPrefix(message, templateStart) {
-		return message, ""
-	}
-	if end < 0 || end < start {
-		return message, ""
-	}
+// maxPassages bounds the work for one context.
+const maxPassages = 10_000
 
-	if start >= 0 {
-		context = message[start+len(contextStart) : end]
+// excerpts are the passages that Open WebUI has chosen from the files of a chat.
+type excerpts struct {
+	attachments []*v1.Attachment
+	sources     int // how many numbers it has given out
+}
+
+// withoutFileList removes the list of files from the start of a user's words.
+func withoutFileList(words string) string { return fileList.ReplaceAllString(words, "$1") }
+
+// cutExcerpts separates a message's own words from the template with the text of files, and from their list.
+func cutExcerpts(message string) (own string, _ excerpts) {
+	start, end, found := findContext(message)
+	if !found {
+		return withoutFileList(message), excerpts{}
 	}
 
 	// Nothing marks the beginning of a reworded template, so its instructions stay.
-	before, _, _ := strings.Cut(message[:max(start, 0)], templateStart)
-	after := message[end+len(contextEnd):]
+	before, _, _ := strings.Cut(message[:start], templateStart)
+	after := message[end:]
 	if _, query, isTagged := strings.Cut(after, "<user_query>"); isTagged { // older templates
 		after, _, _ = strings.Cut(query, "</user_query>")
 	}
-	return strings.TrimSpace(before + after), context
+	own = strings.TrimSpace(before + withoutFileList(after))
+
+	context := strings.TrimSuffix(strings.TrimPrefix(message[start:end], contextStart), contextEnd)
+	return own, excerpts{contextAttachments(context), countSources(context)}
+}
+
+// findContext returns where the text of the files is in a message, with the tags around it.
+func findContext(message string) (start, end int, found bool) {
+	if at := sourcesStart.FindStringIndex(message); at != nil {
+		end = endOfSources(message)
+		return at[0], end, end > at[0]
+	}
+
+	// Older versions number no sources. People write prompts with the same heading and tags, but then their question
+	// precedes the context, or nothing follows it.
+	start, end = strings.Index(message, contextStart), strings.LastIndex(message, contextEnd)
+	if !strings.HasPrefix(message, templateStart) || start < 0 || end < start {
+		return 0, 0, false
+	}
+	end += len(contextEnd)
+	return start, end, !strings.Contains(message[:start], "?") && strings.TrimSpace(message[end:]) != ""
+}
+
+// endOfSources takes the last end that it finds, because a file can have the same tags, and its text must not become
+// the question. It returns 0 if there is none.
+func endOfSources(message string) int {
+	if ends := sourcesEnd.FindAllStringIndex(message, -1); len(ends) > 0 {
+		return ends[len(ends)-1][1]
+	}
+	for _, tag := range []string{contextEnd, "</source>"} {
+		if at := strings.LastIndex(message, tag); at >= 0 {
+			return at + len(tag)
+		}
+	}
+	return 0
+}
+
+// startsWithExcerpts tells a question with files from a task, which has the same heading. A task may quote excerpts too,
+// but only within its chat.
+func startsWithExcerpts(message string) bool {
+	head, _, _ := strings.Cut(message, "<chat_history>")
+	return sourcesStart.MatchString(head)
+}
+
+// countSources follows the ids of a context, which count up from 1. A tag in the text of a file is thus passed over.
+func countSources(context string) (count int) {
+	for _, m := range sourceID.FindAllStringSubmatchIndex(context, maxPassages) {
+		if context[m[2]:m[3]] == strconv.Itoa(count+1) {
+			count++
+		}
+	}
+	return count
 }
 
 // contextAttachments returns one attachment for each file in a context. None of them fails the question, because Open
 // WebUI sends them with every question of a chat.
 func contextAttachments(context string) (out []*v1.Attachment) {
-	const maxPassages = 10_000
-
 	var sources []string
 	texts := make(map[string][]string)
 	add := func(source, text string) {

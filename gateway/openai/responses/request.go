@@ -56,6 +56,7 @@ type request struct {
 	Granary json.RawMessage `json:"granary"`
 	conversation.Restrictions
 
+	header     http.Header     // of the HTTP request
 	fileSearch json.RawMessage // the tool, if there is one
 }
 
@@ -152,9 +153,21 @@ func (r *request) question(followReferences bool) (*v1.AskRequest, error) {
 		return nil, err
 	}
 	messages, answerID := r.messages(followReferences && r.Previous == nil)
-	out, err := conversation.NewRequest(r.Granary, "input", messages)
+	asked, err := conversation.NewRequest(conversation.Chat{
+		Messages:    messages,
+		Param:       "input",
+		Options:     r.Granary,
+		Header:      r.header,
+		IsStreamed:  r.Stream,
+		IsContinued: r.Previous != nil || answerID != "",
+	})
 	if err != nil {
 		return nil, err
+	}
+
+	out := asked.Ask
+	if out.GetTask() { // it is never stored, and the response says so
+		r.Store = new(false)
 	}
 	out.Store, out.PreviousAnswerId = r.stores(), cmp.Or(answerID, out.GetPreviousAnswerId())
 	if !r.stores() { // that has always meant that nothing is stored

@@ -46,7 +46,7 @@ type server struct {
 
 // ServeHTTP implements http.Handler.
 func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var in request
+	in := request{header: r.Header}
 	var ask *v1.AskRequest
 	err := s.api.Read(w, r, &in, "tools.filters")
 	if err == nil {

@@ -49,6 +49,9 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if _, err := evidence.Now(req); err != nil {
 		return err
 	}
+	if err := checkTask(ctx, req); err != nil {
+		return err
+	}
 	if err := conversations(s).checkConversationID(ctx, req); err != nil {
 		return err
 	}
@@ -66,8 +69,8 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 		return err
 	}
 
-	// Nothing is parsed for a caller who can read none of the knowledge bases.
-	if len(req.GetAttachments()) > 0 && len(assistants) == 0 {
+	// A caller who can read none of the knowledge bases gets no file parsed, and no task done.
+	if (len(req.GetAttachments()) > 0 || req.GetTask()) && len(assistants) == 0 {
 		if _, err := s.ReadAssistant(ctx, rpc.KnowledgeBasesPrefix+id); err != nil {
 			return err
 		}
@@ -87,7 +90,7 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if hasFiles && attached.Own == 0 && req.GetQuestion() == prompts.FileQuestion {
 		return s.sendCourtesy(ctx, req, nothingReadReply, attached.Gaps, send)
 	}
-	if reply != "" && len(assistants) > 0 && len(attached.Files) == 0 {
+	if reply != "" && len(assistants) > 0 && len(attached.Files) == 0 && !req.GetTask() {
 		return s.sendCourtesy(ctx, req, reply, attached.Gaps, send)
 	}
 

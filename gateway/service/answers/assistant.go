@@ -23,7 +23,7 @@ func (s answers) readAssistants(ctx context.Context, req *v1.AskRequest) (answer
 			"Chat is off for this public key. An admin can set a budget with: granary key update %s --answers-per-day N",
 			p.KeyID,
 		)
-	case req.GetInstructions() != "" && p.Scoped && !p.Claims.GetScope().GetAllowInstructions():
+	case req.GetInstructions() != "" && !mayInstruct(p):
 		return nil, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"Replacing the assistant's instructions requires a scoped token with allow_instructions, or an API key.")
 	case p.Public != nil:
@@ -51,6 +51,11 @@ func (s answers) readAssistants(ctx context.Context, req *v1.AskRequest) (answer
 		}
 	}
 	return stored, nil
+}
+
+// mayInstruct reports whether a caller may replace the assistant's instructions. A public key never may.
+func mayInstruct(p caller.Principal) bool {
+	return !p.Scoped || p.Claims.GetScope().GetAllowInstructions()
 }
 
 // admit waits for a slot, and then charges the chat budget, so that a question that gives up costs nothing.

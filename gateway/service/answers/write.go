@@ -60,6 +60,10 @@ func (s answers) write(
 	send func(*v1.AskResponse) error,
 ) (end *v1.AskResponse, _ error) {
 	req := job.Request
+	if req.GetTask() {
+		return writeTask(ctx, job, send)
+	}
+
 	stream := &answerStream{
 		answers: s,
 		req:     req,

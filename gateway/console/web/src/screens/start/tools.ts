@@ -7,7 +7,7 @@ export interface SnippetValues {
   key: string;
 }
 
-/** An integration from docs/guides/integrations.md: where to paste its snippets, and the snippets by label. */
+/** An integration from the guides: where to paste its snippets, and the snippets by label. */
 export interface Tool {
   name: string;
   where: string;
@@ -88,12 +88,15 @@ print(client.vector_stores.search(${quoted(`vs_${kb}`)}, query=${quoted(query)})
   },
   {
     name: "Open WebUI",
-    where: "Under Admin Settings → External Tools, add a server of type MCP (Streamable HTTP).",
-    lines: ({ key }) => ({ URL: mcpUrl, Bearer: key }),
+    where:
+      "Under Admin Panel → Settings → Connections, add an OpenAI connection. All its users read what this key reads. " +
+      "The Granary server must have an LLM configured.",
+    lines: ({ key }) => ({ URL: `${serverUrl}/v1`, Key: key, Headers: JSON.stringify({ "Granary-Task": "{{TASK}}" }) }),
   },
   {
     name: "LibreChat",
-    where: "Add this to librechat.yaml. The Granary server must have an LLM configured.",
+    where:
+      "Add this to librechat.yaml. All its users read what this key reads. The Granary server must have an LLM configured.",
     lines: ({ kb, key }) => ({
       Configuration: `endpoints:
   custom:
