@@ -189,7 +189,7 @@ uv_folder() {
 python_packages() {
 	local uv
 	uv=$(uv_folder) && tool_folder python3 "$requirements/$1.txt" -- \
-		"$uv/bin/uv" pip install --quiet --no-cache --no-config --target . -r "$1.txt"
+		"$uv/bin/uv" pip install --quiet --no-cache --no-config --target . -r "$1.txt" "${@:2}"
 }
 
 registries_answer() {
@@ -275,3 +275,7 @@ provide_keycloak() {
 	fi
 	export GRANARY_TEST_KEYCLOAK=$dir
 }
+
+# The long tier chats in a real Open WebUI, which needs Python 3.11 or 3.12. Its list leaves out the dependencies that
+# only run local models, which would take several gigabytes.
+provide_open_webui() { need ip iproute2 && python_packages open-webui --no-deps >/dev/null; }

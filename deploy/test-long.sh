@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 
 # The parts with the widest range of tests come first, and those that repeat them last.
 all_parts=(
-	browser end-to-end clusters nodes packages core deployments containers overlaps
+	browser open-webui end-to-end clusters nodes packages core deployments containers overlaps
 	race race-internal race-nodes sequences-{embedded,postgres}-{1,2}
 )
 

@@ -21,6 +21,7 @@ core=(
 	./internal/pipeline/{chunk,sheet,tablequery,unpack}
 	./internal/{fair,records}
 	./cluster/protocol/...
+	./gateway/openai/conversation
 	./deploy/acceptance/recording
 	./docs
 )
@@ -203,7 +204,8 @@ containers() {
 # new test always belongs to a part.
 long_part() {
 	local e2e=$module/deploy/e2e nodes=$module/cmd/internal/node combinations=$module/cmd/testkit/combinations
-	local browser='^TestTheConsole' clusters='^TestCluster' sequences='^TestPermissionsAndErasureHoldInAnyOrder'
+	local browser='^TestTheConsole' open_webui='^TestOpenWebUI' clusters='^TestCluster'
+	local sequences='^TestPermissionsAndErasureHoldInAnyOrder'
 
 	# These packages start no goroutine, so the race detector would find nothing.
 	local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
@@ -212,7 +214,7 @@ long_part() {
 	others=$(in_process_packages | grep -vFx -e "$nodes" -e "$combinations")
 
 	# The end-to-end tests check the resident memory of servers.
-	[[ $1 =~ ^(browser|clusters|end-to-end|deployments|containers)$ ]] || trade_memory_for_speed
+	[[ $1 =~ ^(browser|open-webui|clusters|end-to-end|deployments|containers)$ ]] || trade_memory_for_speed
 
 	case $1 in
 	core) short_tier ;;
@@ -223,8 +225,9 @@ long_part() {
 	nodes) run "$nodes" ;;
 
 	browser) run "$e2e" -count 1 -run "$browser" ;;
+	open-webui) provide open_webui && run "$e2e" -count 1 -run "$open_webui" ;;
 	clusters) run "$e2e" -count 1 -parallel 6 -run "$clusters" ;;
-	end-to-end) run "$e2e" -count 1 -parallel 6 -skip "$browser|$clusters" ;;
+	end-to-end) run "$e2e" -count 1 -parallel 6 -skip "$browser|$open_webui|$clusters" ;;
 	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
 	containers) [ -n "${PACKAGES:-}" ] || containers ;;
 
