@@ -20,7 +20,7 @@ const (
 
 	officeSearch = `{"knowledgeBase": "handbook", "query": "office"}`
 	titleTask    = "### Task:\nName this chat, as {\"title\": \"…\"}.\n" +
-		"<chat_history>\nASSISTANT: Your severance is in the office.\n</chat_history>"
+		"### Chat History:\n<chat_history>\nASSISTANT: Your severance is in the office.\n</chat_history>"
 )
 
 // request returns the status, the headers and the body of a response. headers has names and values in turn.
