@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,7 +10,9 @@ import (
 	"testing"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/llm/llmtest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -233,4 +236,28 @@ func TestL12_ATaskIsNoWayAroundTheAssistant(t *testing.T) {
 
 	env.expect(env.chat(env.key, titleTask), "status 200")
 	env.expect(env.model.Requests()[0].Messages[0].Content, "Never-write-poems.")
+}
+
+func TestL12_AMessageWithOnlyAFileGetsAReply(t *testing.T) {
+	t.Parallel()
+	model := llmtest.Start(t, "It is a bill [1].")
+	env := &botEnv{T: t, model: model}
+	env.server = nodetest.Start(t, withLLM(model), func(c *node.Config) { c.Answers.MaxImages = 1 })
+	env.server.CreateKB(t, "handbook")
+	token := env.server.Token
+
+	env.expect(env.chat(token, "Attached document(s):\n```md# \"bill.txt\"\nHeron Inn\n\n```\n"), "It is a bill")
+	env.expect(env.lastPrompt(), "Heron Inn")
+
+	// Open WebUI lists a file, but has found no text in it.
+	env.expect(env.chat(token, "<attached_files>\n<file name=\"scan.pdf\"/>\n</attached_files>\n\n"),
+		"status 200", "could not read", "scan.pdf")
+
+	picture := "data:image/png;base64," + base64.StdEncoding.EncodeToString(llmtest.PNG(200))
+	env.expect(env.request(token, http.MethodPost, "/v1/responses",
+		`{"model": "handbook", "input": [{"role": "user", "content": [{"type": "input_image", "image_url": "`+picture+`"}]}]}`),
+		"It is a bill")
+	if asked := model.Requests(); len(asked[len(asked)-1].Images()) != 1 {
+		t.Errorf("the LLM got no picture: %s", env.lastPrompt())
+	}
 }

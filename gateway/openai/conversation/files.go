@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"io"
 	"slices"
@@ -52,6 +53,23 @@ func (p filePart) decode() *file {
 			"A file needs 'file_data' that is in base64 and not empty, or a 'file_id'. URLs are not fetched.")
 	}
 	return f
+}
+
+// decodePicture returns the picture in an image_url, or nil unless that is a data URL. A chat completion has the URL in
+// an object, and a response has it as a string.
+func decodePicture(imageURL json.RawMessage) *file {
+	var image struct{ URL string }
+	if json.Unmarshal(imageURL, &image.URL) != nil {
+		_ = json.Unmarshal(imageURL, &image) // anything else has no URL
+	}
+	if !strings.HasPrefix(image.URL, "data:image/") {
+		return nil
+	}
+
+	if f := (filePart{Name: "picture", Data: image.URL}).decode(); f.err == nil {
+		return f
+	}
+	return nil
 }
 
 func (f *file) attachment(isBestEffort bool) *v1.Attachment {

@@ -24,6 +24,19 @@ func TestL11_OnlyTheFilesOfTheQuestionCanFailIt(t *testing.T) {
 	}
 }
 
+func TestL12_APictureBecomesAnAttachment(t *testing.T) {
+	for _, part := range []string{
+		`{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}}`,
+		`{"type":"input_image","image_url":"data:image/png;base64,aGk="}`,
+	} {
+		got, err := parse(`[{"role":"user","content":[` + part + `]}]`)
+		files := got.GetAttachments()
+		if len(files) != 1 || string(files[0].GetContent()) != "hi" || files[0].GetMediaType() != "image/png" {
+			t.Errorf("%s: %v, %v", part, got, err)
+		}
+	}
+}
+
 func TestL11_OpenWebUIsContextBecomesAttachments(t *testing.T) {
 	const sources = "<context>\n" +
 		`<source id="1" name="a.pdf">one</source>` + "\n" +

@@ -33,7 +33,7 @@ func (m Message) isDialog() bool { return m.Role == "user" || m.Role == "assista
 type Content struct {
 	Text        string
 	files       []*file
-	unsupported string // the type of a part that is neither text nor a file
+	unsupported string // the type of a part that is neither text, a file, nor a picture with its content
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -44,6 +44,7 @@ func (c *Content) UnmarshalJSON(data []byte) error {
 	var parts []struct {
 		Type, Text string
 		File       json.RawMessage
+		Image      json.RawMessage `json:"image_url"`
 		filePart
 	}
 	if err := json.Unmarshal(data, &parts); err != nil {
@@ -51,12 +52,15 @@ func (c *Content) UnmarshalJSON(data []byte) error {
 	}
 	var texts []string
 	for _, p := range parts {
-		switch p.Type {
-		case "text", "input_text", "output_text":
+		picture := decodePicture(p.Image)
+		switch {
+		case p.Type == "text", p.Type == "input_text", p.Type == "output_text":
 			texts = append(texts, p.Text)
-		case "file", "input_file":
+		case p.Type == "file", p.Type == "input_file":
 			_ = json.Unmarshal(p.File, &p.filePart) // a file without content is reported later
 			c.files = append(c.files, p.decode())
+		case picture != nil:
+			c.files = append(c.files, picture)
 		default:
 			c.unsupported = "'" + clip.Bytes(p.Type, 40) + "'"
 		}

@@ -20,7 +20,7 @@ func parse(chat string) (*v1.AskRequest, error) {
 	return got.Ask, err
 }
 
-const picture = `{"type":"image_url","image_url":{"url":"data:image/png;base64,AAAA"}}`
+const picture = `{"type":"image_url","image_url":{"url":"https://example.com/a.png"}}`
 
 func TestL3_WhatFrontEndsSendBecomesAValidRequest(t *testing.T) {
 	long := strings.Repeat("wörd ", 15000)

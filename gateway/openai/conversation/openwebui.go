@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/domain/attachment"
 	"granary.dev/granary/internal/lazyregexp"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -36,18 +37,33 @@ const maxPassages = 10_000
 // excerpts are the passages that Open WebUI has chosen from the files of a chat.
 type excerpts struct {
 	attachments []*v1.Attachment
-	sources     int // how many numbers it has given out
+	sources     int      // how many numbers it has given out
+	listed      []string // the names of the files that came with this message
 }
 
-// withoutFileList removes the list of files from the start of a user's words.
-func withoutFileList(words string) string { return fileList.ReplaceAllString(words, "$1") }
+// cutFileList removes the list of files from the start of a user's words, and returns their names.
+func cutFileList(words string) (rest string, names []string) {
+	m := fileList.FindStringSubmatch(words)
+	if m == nil {
+		return words, nil
+	}
+
+	for _, name := range sourceName.FindAllStringSubmatch(m[0], attachment.MaxFiles) {
+		names = append(names, attachmentName(name[1]))
+	}
+	return m[1] + words[len(m[0]):], names
+}
 
 // cutExcerpts separates a message's own words from the template with the text of files, and from their list.
-func cutExcerpts(message string) (own string, _ excerpts) {
+func cutExcerpts(message string) (own string, out excerpts) {
 	start, end, found := findContext(message)
 	if !found {
-		return withoutFileList(message), excerpts{}
+		own, out.listed = cutFileList(message)
+		return own, out
 	}
+
+	context := strings.TrimSuffix(strings.TrimPrefix(message[start:end], contextStart), contextEnd)
+	out.attachments, out.sources = contextAttachments(context), countSources(context)
 
 	// Nothing marks the beginning of a reworded template, so its instructions stay.
 	before, _, _ := strings.Cut(message[:start], templateStart)
@@ -55,10 +71,8 @@ func cutExcerpts(message string) (own string, _ excerpts) {
 	if _, query, isTagged := strings.Cut(after, "<user_query>"); isTagged { // older templates
 		after, _, _ = strings.Cut(query, "</user_query>")
 	}
-	own = strings.TrimSpace(before + withoutFileList(after))
-
-	context := strings.TrimSuffix(strings.TrimPrefix(message[start:end], contextStart), contextEnd)
-	return own, excerpts{contextAttachments(context), countSources(context)}
+	after, out.listed = cutFileList(after)
+	return strings.TrimSpace(before + after), out
 }
 
 // findContext returns where the text of the files is in a message, with the tags around it.

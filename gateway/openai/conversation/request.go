@@ -77,7 +77,7 @@ func (c Chat) questionRequest(ask *v1.AskRequest) (Request, error) {
 	question := dialog[len(dialog)-1]
 	if kind := question.unsupported; kind != "" {
 		return Request{}, wire.Invalid(c.Param,
-			"The question must have only text and files, but has content of type "+kind+".")
+			"The question must have only text, files and pictures in data URLs, but has content of type "+kind+".")
 	}
 
 	files, err := attachmentsOf(system, dialog)
@@ -88,8 +88,8 @@ func (c Chat) questionRequest(ask *v1.AskRequest) (Request, error) {
 
 	turns := turnsOf(dialog)
 	ask.Question, ask.History = turns[len(turns)-1].GetQuestion(), shortened(turns[:len(turns)-1])
-	if strings.TrimSpace(ask.GetQuestion()) == "" {
-		return Request{}, wire.Invalid(c.Param, "The question must not be empty.")
+	if strings.TrimSpace(ask.GetQuestion()) == "" && !slices.ContainsFunc(ask.GetAttachments(), isOfQuestion) {
+		return Request{}, wire.Invalid(c.Param, "The question must not be empty, unless it has a file.")
 	}
 
 	style, ownSources := []string{ask.GetStyle()}, question.excerpts.sources
@@ -100,6 +100,8 @@ func (c Chat) questionRequest(ask *v1.AskRequest) (Request, error) {
 	ask.Style = clip.Bytes(strings.TrimSpace(strings.Join(style, "\n")), maxTextBytes)
 	return Request{Ask: ask, OwnSources: ownSources}, nil
 }
+
+func isOfQuestion(a *v1.Attachment) bool { return !a.GetBestEffort() || a.GetCurrent() }
 
 // turnsOf pairs the latest questions with their answers. Consecutive messages of one role are joined.
 func turnsOf(dialog []parts) (turns []*v1.Turn) {

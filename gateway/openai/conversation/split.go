@@ -1,6 +1,7 @@
 package conversation
 
 import (
+	"slices"
 	"strings"
 
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -15,7 +16,7 @@ type parts struct {
 	files []*file
 	// excerpts are from all files of the chat, and were chosen for the request that had this message last.
 	excerpts excerpts
-	// unsupported is the type of a part that is neither text nor a file.
+	// unsupported is the type of a part that is neither text, a file, nor a picture with its content.
 	unsupported string
 }
 
@@ -51,22 +52,39 @@ func splitChat(messages []Message) (system, dialog []parts) {
 
 // attachmentsOf returns the files of a chat whose last message is the question. Only those of the question can fail it.
 func attachmentsOf(system, dialog []parts) (out []*v1.Attachment, _ error) {
-	for _, p := range system {
-		out = append(out, p.attachments(true)...)
-		out = append(out, p.excerpts.attachments...)
-	}
-
-	question := dialog[len(dialog)-1]
-	for _, p := range dialog[:len(dialog)-1] {
-		out = append(out, p.attachments(true)...)
-	}
+	earlier, question := dialog[:len(dialog)-1], dialog[len(dialog)-1]
 	for _, f := range question.files {
 		if f.err != nil {
 			return nil, f.err
 		}
 	}
-	out = append(out, question.attachments(false)...)
-	return append(out, question.excerpts.attachments...), nil
+
+	for _, p := range slices.Concat(system, earlier) {
+		out = append(out, p.attachments(true)...)
+	}
+	return slices.Concat(out, question.attachments(false), excerptsFor(question, system)), nil
+}
+
+// excerptsFor returns the excerpts of a request, and marks those whose files came with the question.
+func excerptsFor(question parts, system []parts) (out []*v1.Attachment) {
+	for _, p := range system {
+		out = append(out, p.excerpts.attachments...)
+	}
+	out = append(out, question.excerpts.attachments...)
+
+	// Without words, the message is about its files, so it needs some. The answer names those that have no text.
+	listed, hasWords := question.excerpts.listed, strings.TrimSpace(question.words) != ""
+	for _, name := range listed {
+		hasText := slices.ContainsFunc(out, func(a *v1.Attachment) bool { return a.GetName() == name })
+		if !hasWords && !hasText {
+			out = append(out, &v1.Attachment{Name: name, BestEffort: true})
+		}
+	}
+
+	for _, a := range out {
+		a.Current = slices.Contains(listed, a.GetName()) || !hasWords && len(listed) == 0
+	}
+	return out
 }
 
 func (p parts) attachments(isBestEffort bool) (out []*v1.Attachment) {

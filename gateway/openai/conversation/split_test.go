@@ -210,6 +210,33 @@ func TestL12_LibreChatsFilesBecomeAttachments(t *testing.T) {
 	}
 }
 
+func TestL12_AFileNeedsNoWords(t *testing.T) {
+	const (
+		context = "### Task:\n<context>\n<source id=\"1\" name=\"old.md\">one</source>\n" +
+			"<source id=\"2\" name=\"new.md\">two</source>\n</context>\n"
+		list = "<attached_files>\n<file name=\"new.md\"/>\n</attached_files>\n\n"
+	)
+
+	for message, want := range map[string]string{
+		context + list: "new.md",
+		context:        "old.md new.md",
+		list:           "new.md",
+		inlinedStart + "# \"new.md\"\ntwo\n\n```\n": "new.md",
+	} {
+		got := mustRequest(t, Chat{Messages: []Message{said("user", message)}}).Ask
+
+		var own []string
+		for _, a := range got.GetAttachments() {
+			if isOfQuestion(a) {
+				own = append(own, a.GetName())
+			}
+		}
+		if got.GetQuestion() != "" || strings.Join(own, " ") != want {
+			t.Errorf("%q becomes %v", message, got)
+		}
+	}
+}
+
 func FuzzSplit(f *testing.F) {
 	f.Add("### Task:\n<context>\n<source id=\"1\">a</source></context>\n<attached_files>\n<file />\n</attached_files>b")
 	f.Add(inlinedStart + "# \"a\"\nb\n\n```\nc")

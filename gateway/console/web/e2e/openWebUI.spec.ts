@@ -34,7 +34,7 @@ function answer(prompt: string): string {
     return JSON.stringify({ queries: [] });
   }
 
-  const question = prompt.slice(prompt.lastIndexOf(" question\n"));
+  const question = prompt.slice(prompt.lastIndexOf(" question\n")).replace("attachment", "bill");
   const facts = { hotel: hotelRule, bill: files["bill.txt"], letter: files["letter.txt"], bonus };
   const passages = prompt.slice(0, prompt.lastIndexOf(" end of the passages"));
   const known = Object.entries(facts).filter(([word, fact]) => question.includes(word) && passages.includes(fact));
@@ -149,6 +149,14 @@ test("L12: citations show their own source, with files and in later turns @long"
   await page.reload();
   await expectCitation(page, files["letter.txt"], "letter.txt");
   await expectCitation(page, hotelRule, "travel.md");
+});
+
+test("L12: files without words get a reply about them @long", async ({ page }) => {
+  await signIn(page, ann);
+  await attachFiles(page);
+  await send(page, "");
+  await expectCitation(page, files["bill.txt"], "bill.txt");
+  await expect(page).toHaveTitle(/Travel costs/);
 });
 
 test("L12: a member reads their restricted document @long", async ({ page }) => {
