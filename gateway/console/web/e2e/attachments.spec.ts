@@ -44,7 +44,7 @@ test("L11: a reader compares a file with the handbook, and returns to it @long",
   await attach(page, "huge.pdf", new Uint8Array(21 << 20));
   await expect(page.getByRole("alert")).toContainText("Not attached: “huge.pdf”");
   await attach(page, "broken.pdf", Buffer.from("%PDF-1.7 and no more"));
-  await ask(page, "Is this allowed?");
+  await ask(page, "");
   await expect(last).toContainText('"broken.pdf" cannot be read', { timeout: 60_000 });
 
   await attach(page, "wrong.txt", Buffer.from("A shopping list"));
@@ -63,6 +63,20 @@ test("L11: a reader compares a file with the handbook, and returns to it @long",
 
   await ask(page, "By how much?");
   await expect(button(page, "Citation 1: bill.pdf")).toHaveCount(2);
+});
+
+test("L12: an unreadable file is named beside the answer, and a file needs no words @long", async ({ page, open }) => {
+  await server.caller("initech").kb("handbook", { "travel.md": policy });
+  await open("/", { tenant: server.caller("initech", "viewer") });
+  const last = page.getByRole("article").last();
+
+  await attach(page, "broken.pdf", Buffer.from("%PDF-1.7 and no more"));
+  await attach(page, "bill.txt", Buffer.from(price));
+  await ask(page, "");
+  await expect(button(last, "Citation 1: bill.txt")).toBeVisible({ timeout: 60_000 });
+  await expect(last).toContainText("What should I know about this attachment?");
+  await expect(last).toContainText('"broken.pdf" cannot be read');
+  await expect(last.getByRole("alert")).toHaveCount(0);
 });
 
 test("L11: a chat that is not saved remembers its file @long", async ({ page, open }) => {

@@ -2,7 +2,7 @@ import { Button, Group, Text } from "@mantine/core";
 import { type ClipboardEvent, type DragEvent, type ReactNode, useRef, useState } from "react";
 import { excessOf } from "../../text/question";
 import { AttachedFiles } from "./AttachedFiles";
-import { withFiles } from "./attachments";
+import { fileQuestion, withFiles } from "./attachments";
 import type { Extras } from "./conversation";
 import { useDraft } from "./draft";
 import { LogNotice } from "./LogNotice";
@@ -68,8 +68,8 @@ export function Composer(props: Props): ReactNode {
     event.preventDefault();
     if (!onAsk) {
       search();
-    } else if (canSend) {
-      onAsk(question, { files });
+    } else if (canSend || (question === "" && files.length > 0)) {
+      onAsk(question || fileQuestion, { files });
       setChosen(noFiles);
       setText("");
     }

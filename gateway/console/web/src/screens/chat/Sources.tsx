@@ -84,30 +84,34 @@ export function Sources({ hits, title, timeOf }: Props): ReactNode {
   );
 }
 
+/** Only its tables and lists are Markdown. An asterisk or an underscore belongs to the SQL, or to a value. */
+function escapeCalculation(text: string): string {
+  return text.replace(/[*_`~[<]/g, "\\$&");
+}
+
 /** A count or a list that the server made for the answer. */
 function Calculation({ hit, number }: { hit: Hit; number: number }): ReactNode {
-  // Only its tables and lists are Markdown. An asterisk or an underscore belongs to the SQL, or to a value.
-  const text = hit.text.replace(/[*_`~[<]/g, "\\$&");
   return (
     <details>
       <summary>
         <span className="citation">{number}</span>
         {hit.displayName}
       </summary>
-      <Passage hit={{ ...hit, text }} />
+      <Passage hit={{ ...hit, text: escapeCalculation(hit.text) }} />
     </details>
   );
 }
 
-/** The server keeps only the text of an attachment, so its passages open in place. */
+/** An attachment is no document, so its passages open in place. A calculation over it has no range in its text. */
 function AttachedPassage({ hit, number }: { hit: Hit; number: number }): ReactNode {
+  const text = hit.end ? hit.text : escapeCalculation(hit.text);
   return (
     <details data-citation={number}>
       <summary className="chat-source">
         <span className="citation">{number}</span>
         <span>{locationOf(hit) || openingOf(hit) || "Show the passage"}</span>
       </summary>
-      <Passage hit={hit.text ? hit : { ...hit, text: "This passage is not available." }} />
+      <Passage hit={{ ...hit, text: text || "This passage is not available." }} />
     </details>
   );
 }

@@ -7,6 +7,9 @@ type Attachment = MessageInitShape<typeof AttachmentSchema>;
 const maxFiles = 20;
 const maxMebibytes = 20;
 
+/** What the server asks for files without words. A turn shows it, and can be regenerated with it. */
+export const fileQuestion = "What should I know about this attachment?";
+
 function fit(files: File[]): boolean {
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   return files.length <= maxFiles && bytes <= maxMebibytes * 2 ** 20;
@@ -31,8 +34,9 @@ export function withFiles(chosen: File[], added: File[]): { files: File[]; probl
 /** A browser can no longer read a file that has changed on disk, so each is read once. */
 const contents = new WeakMap<File, Uint8Array>();
 
+/** A file that is gone has no content, so that the answer names it as left out. */
 async function read(file: File): Promise<Uint8Array> {
-  const content = contents.get(file) ?? new Uint8Array(await file.arrayBuffer());
+  const content = contents.get(file) ?? new Uint8Array(await file.arrayBuffer().catch(() => new ArrayBuffer(0)));
   contents.set(file, content);
   return content;
 }
@@ -41,7 +45,7 @@ async function read(file: File): Promise<Uint8Array> {
 export async function attachmentsOf(own: File[], earlier: File[]): Promise<Attachment[]> {
   const attachments: Attachment[] = [];
   for (const file of own) {
-    attachments.push({ name: file.name, content: await read(file) });
+    attachments.push({ name: file.name, content: await read(file), bestEffort: true, current: true });
   }
 
   // A file beyond the limits is sent without its content, so that the answer names it as left out.
