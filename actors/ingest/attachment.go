@@ -65,7 +65,7 @@ func (p *Pipeline) ParseAttachment(ctx context.Context, u attachment.Upload) (*a
 	case err != nil:
 		return nil, attachmentError(u, err)
 	case image != nil:
-		return onlyImage(file, parsed.Pages), nil
+		return onlyImage(file), nil
 	default:
 		return nil, unreadableAttachment(u, strings.Join(slices.Insert(warnings, 0, whyNoText(parsed)), "; "))
 	}

@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"granary.dev/granary/actors/sched"
@@ -10,9 +9,10 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// isPicture is false for SVG, which is read as text.
+// isPicture is false for SVG, which is read as text, and for a TIFF of several pages, which is a scan.
 func isPicture(parsed *pipeline.Parsed) bool {
-	return strings.HasPrefix(parsed.MediaType, "image/") && !strings.HasSuffix(parsed.MediaType, "+xml")
+	isImage := strings.HasPrefix(parsed.MediaType, "image/") && !strings.HasSuffix(parsed.MediaType, "+xml")
+	return isImage && parsed.Pages <= 1
 }
 
 // renderUpload returns an attached picture for an LLM that can see, or nil. It is rendered like a figure, so that no
@@ -27,7 +27,8 @@ func (p *Pipeline) renderUpload(
 		return nil, nil
 	}
 
-	rendered, err := p.Renderer.Render(ctx, requestFor(u, slot), []pipeline.ImageRequest{{Page: 1, MaxSize: u.ImageSize}})
+	wanted := []pipeline.ImageRequest{{Page: 1, MaxSize: u.ImageSize}}
+	rendered, err := p.Renderer.Render(ctx, requestFor(u, slot), wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -36,17 +37,19 @@ func (p *Pipeline) renderUpload(
 	if image.Err != nil {
 		return nil, image.Err
 	}
-	return &attachment.Image{MediaType: image.MediaType, Data: image.Data, Width: image.Width, Height: image.Height}, nil
+	return &attachment.Image{
+		MediaType: image.MediaType,
+		Data:      image.Data,
+		Width:     image.Width,
+		Height:    image.Height,
+	}, nil
 }
 
 // onlyImage gives a picture without text the passage that an answer cites. The parser's advice to set up OCR goes,
 // because the LLM reads the picture itself.
-func onlyImage(file *attachment.File, pages int) *attachment.File {
+func onlyImage(file *attachment.File) *attachment.File {
 	file.Chunks = []attachment.Chunk{{Text: pipeline.FigureMarker, End: int64(len(pipeline.FigureMarker))}}
 	file.Warnings = nil
-	if pages > 1 {
-		file.Warnings = []string{fmt.Sprintf("only the first of its %d pages was read", pages)}
-	}
 	return file
 }
 

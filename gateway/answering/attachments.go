@@ -140,11 +140,17 @@ func (j *Job) attach(ctx context.Context, c *Context) error {
 	c.Gaps = slices.Concat(c.unattached.gaps, chosen.gaps, c.calculated.gaps(divided))
 	c.isLookup, c.dividesRows = chosen.isLookup, len(divided) > 0 || chosen.isAbridged
 
-	lacksNamed := false
+	lacksNamed, lacksRelated := false, false
 	for _, part := range chosen.parts {
+		// These searches may reach a limit that the question alone would not, which must not cost its answer.
 		related, err := j.searchContent(ctx, c, part, max(1, maxContentSearches/len(chosen.parts)))
-		if err != nil {
-			return err
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil && !lacksRelated {
+			j.LLM.log.WarnContext(ctx, "failed to search by the text of an attachment", "error", err)
+			c.Gaps = append(c.Gaps, "The documents could not be searched for all the text of the attachments.")
+			lacksRelated = true
 		}
 
 		others := j.besideAttachments(c, named, ranked, related)

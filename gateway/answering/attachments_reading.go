@@ -69,7 +69,8 @@ func chooseReading(files []*attachment.File, o readingOptions) (out reading) {
 
 	// The result stands for the rows that do not fit. If they were read in parts, each part would answer again.
 	singleBytes := o.room * singlePercent / 100
-	if left := singleBytes - promptBytesOf(small...) - promptBytesOf(long...); promptBytesOf(calculated...) > max(left, 0) {
+	left := singleBytes - promptBytesOf(small...) - promptBytesOf(long...)
+	if promptBytesOf(calculated...) > max(left, 0) {
 		calculated, out.isAbridged = firstThatFit(rankPassages(calculated, o), min(left, o.room/smallShare)), true
 	}
 	if all := slices.Concat(small, calculated, long); len(long) == 0 || promptBytesOf(all...) <= singleBytes {

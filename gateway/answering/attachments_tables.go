@@ -38,12 +38,13 @@ type calculation struct {
 	needsAllRows bool // the question may ask for a count or total
 }
 
-// calculateAttached runs a query over the attached spreadsheets. The LLM decides whether the question needs one, because
-// no list of words knows every way to ask about a sheet that one has just attached.
+// calculateAttached runs a query over the attached spreadsheets. The LLM decides whether the question needs one,
+// because no list of words knows every way to ask about a sheet that one has just attached.
 func (j *Job) calculateAttached(ctx context.Context, plan prompts.Plan) (out calculation) {
 	out.needsAllRows = evidence.MayNeedAllRows(j.Request.GetQuestion()+"\n"+plan.Standalone, plan.Intent)
 
-	files := slices.DeleteFunc(slices.Clone(j.Attachments.Files), func(f *attachment.File) bool { return f.Table == nil })
+	lacksTable := func(f *attachment.File) bool { return f.Table == nil }
+	files := slices.DeleteFunc(slices.Clone(j.Attachments.Files), lacksTable)
 	if len(files) == 0 {
 		return out
 	}
@@ -71,7 +72,8 @@ func (j *Job) calculateAttached(ctx context.Context, plan prompts.Plan) (out cal
 		return sql.Query, !sql.Needless
 	}
 	run := func(sql string) (*tools.Result, error) {
-		found, read, err := j.Backend.QueryAttached(ctx, files, &v1.QueryTablesRequest{Sql: sql, MaxRows: tools.ResultRows})
+		query := &v1.QueryTablesRequest{Sql: sql, MaxRows: tools.ResultRows}
+		found, read, err := j.Backend.QueryAttached(ctx, files, query)
 		out.read = read
 		return tools.CalculationResult(sql, found), err
 	}
@@ -92,8 +94,8 @@ func (j *Job) summarize(tables *v1.ListTablesResponse, f *attachment.File) *v1.H
 	return hitOfResult(tools.DescribeTables(tables, j.LLM.Budget().Prompt/smallShare), f)
 }
 
-// hitOfResult makes a result a passage of its file, so that it is as private as the file. Its number is that of no chunk,
-// and follows none.
+// hitOfResult makes a result a passage of its file, so that it is as private as the file. Its number is that of no
+// chunk, and follows none.
 func hitOfResult(r *tools.Result, f *attachment.File) *v1.Hit {
 	return &v1.Hit{
 		Attachment:  f.ID,
@@ -144,8 +146,8 @@ func (c calculation) gaps(divided []*attachment.File) []string {
 	return gaps
 }
 
-// hasRows reports whether a file is a spreadsheet, or has a table or a list of figures that fills several chunks, such as
-// a bank statement.
+// hasRows reports whether a file is a spreadsheet, or has a table or a list of figures that fills several chunks, such
+// as a bank statement.
 func hasRows(f *attachment.File) bool {
 	const minChunks = 2
 

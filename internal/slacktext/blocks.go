@@ -1,5 +1,6 @@
 // Package slacktext reads the text that a Slack message shows in its blocks and attachments. The parser of exports, and
-// so the connector, shares it with the bot. Its input is decoded JSON, and its output has the markup of a message's text.
+// so the connector, shares it with the bot. Its input is decoded JSON, and its output has the markup of a message's
+// text.
 package slacktext
 
 import (

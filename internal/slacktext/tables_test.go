@@ -13,7 +13,8 @@ func TestL12_TheCellsOfATableKeepTheirColumns(t *testing.T) {
 		{"type": "table", "rows": [
 			[{"type": "raw_text", "text": "Rye"}, null, {"type": "raw_number", "value": 12, "text": "12 kg"}],
 			[null, null, null],
-			[{"type": "raw_text", "text": "<Oats>"}, {"type": "raw_text", "text": ""}, {"type": "raw_number", "value": 3}]
+			[{"type": "raw_text", "text": "<Oats>"}, {"type": "raw_text", "text": ""},
+				{"type": "raw_number", "value": 3}]
 		]}]`), &blocks); err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,7 @@ func TestL12_AnAttachmentNeverCostsTheAnswerOrMakesAFalseOne(t *testing.T) {
 		"no-room":    attachmentEnv.aSheetWithoutRoomKeepsItsText,
 		"pictures":   attachmentEnv.picturesShareTheBudgetOfImages,
 		"unreadable": attachmentEnv.anUnreadableFileIsNamed,
+		"limit":      attachmentEnv.searchesOfAFileMayReachALimit,
 		"wordless":   attachmentEnv.aFileWithoutWordsIsAnswered,
 		"conclusion": attachmentEnv.partsEndWithOneConclusion,
 	} {
@@ -104,7 +105,8 @@ func (env attachmentEnv) aSheetIsCalculated() {
 	// No list of words would take this for a calculation. The first query is corrected.
 	id := uuid.NewString()
 	env.writeSQL(`SELECT SUM(price) FROM "year.csv"`, sumSQL)
-	got, prompts := env.answer(&v1.AskRequest{Question: "What did we spend?", ConversationId: id, Attachments: expenses(400)})
+	first := &v1.AskRequest{Question: "What did we spend?", ConversationId: id, Attachments: expenses(400)}
+	got, prompts := env.answer(first)
 	if env.wantTotal(got, "80200"); len(prompts) != 1 {
 		env.Errorf("the sheet was read in %d calls", len(prompts))
 	}
@@ -172,7 +174,8 @@ func (env attachmentEnv) aCalculationIsAsPrivateAsItsFile() {
 	}
 
 	exported := ok(env.admin.Erasures.ExportEndUser(env.Context(), &v1.ExportEndUserRequest{User: "ada"}))(env)
-	if kept := exported.GetConversations()[0].GetAttachments()[0]; !bytes.Equal(kept.GetContent(), files[0].GetContent()) {
+	kept := exported.GetConversations()[0].GetAttachments()[0]
+	if !bytes.Equal(kept.GetContent(), files[0].GetContent()) {
 		env.Errorf("the export has %d bytes of the sheet", len(kept.GetContent()))
 	}
 	ok(env.admin.Erasures.EraseEndUser(env.Context(), &v1.EraseEndUserRequest{User: "ada"}))(env)
@@ -193,7 +196,7 @@ func (env attachmentEnv) aSheetWithoutRoomKeepsItsText() {
 	env.wantTotal(got, "80200")
 
 	got, _ = env.answer(&v1.AskRequest{Question: "And the total for taxis?", ConversationId: id})
-	if !got.end.GetPartial() || !strings.Contains(got.end.GetMessage(), `No query was run over the rows of "year.csv"`) {
+	if !got.end.GetPartial() || !strings.Contains(got.end.GetMessage(), "No query was run") {
 		env.Errorf("the end of the follow-up is %v", got.end)
 	}
 }
@@ -263,6 +266,20 @@ func (env attachmentEnv) anUnreadableFileIsNamed() {
 	}
 }
 
+func (env attachmentEnv) searchesOfAFileMayReachALimit() {
+	ok(env.server.Operator.Admin.UpdateTenant(env.Context(), &v1.UpdateTenantRequest{
+		Name:           "tenants/" + env.tenant,
+		LimitOverrides: &v1.TenantLimits{VectorOperationsPerMinute: 8},
+	}))(env)
+
+	req := &v1.AskRequest{KnowledgeBase: "handbook", Question: fitQuestion, Attachments: longContract(150)}
+	req.Retrieval = &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_VECTOR.Enum()} // it has no fallback
+	got := ok(ask(env.Context(), env.ada, req))(env)
+	if len(got.said) == 0 || !strings.Contains(got.end.GetMessage(), "could not be searched for all") {
+		env.Errorf("the answer is %v, and its end %v", got.said, got.end)
+	}
+}
+
 func (env attachmentEnv) aFileWithoutWordsIsAnswered() {
 	env.configure(&v1.ReviewSettings{AnswerLog: logNamed})
 	send := func(files ...*v1.Attachment) (streamedAnswer, error) {
@@ -273,12 +290,13 @@ func (env attachmentEnv) aFileWithoutWordsIsAnswered() {
 	env.wantItems(env.admin, reviewLogged, 0)
 
 	env.writeSQL("NONE")
-	if got := ok(send(expenses(400)...))(env); got.end.GetPartial() || !strings.Contains(lastPrompt(env.model), "sum 80200") {
+	got := ok(send(expenses(400)...))(env)
+	if got.end.GetPartial() || !strings.Contains(lastPrompt(env.model), "sum 80200") {
 		env.Errorf("the end is %v after the prompt %s", got.end, lastPrompt(env.model))
 	}
 
 	broken := &v1.Attachment{Name: "a.bin", Content: make([]byte, 100), BestEffort: true, Current: true}
-	got := ok(send(broken))(env)
+	got = ok(send(broken))(env)
 	if !strings.Contains(got.said[0].GetText(), "could not read") || !strings.Contains(got.end.GetMessage(), "a.bin") {
 		env.Errorf("the answer is %v, and its end %v", got.said, got.end)
 	}

@@ -43,7 +43,8 @@ func inThreadOf(first slacktest.Object) slacktest.Object {
 const pastedTable = `{"type": "table", "rows": [
 	[{"type": "raw_text", "text": "Room"}, {"type": "raw_text", "text": "Note"}, {"type": "raw_text", "text": "Desks"}],
 	[{"type": "raw_text", "text": "R&D <1>"}, null, {"type": "raw_number", "value": 12, "text": "12"}],
-	[{"type": "rich_text", "elements": [{"type": "rich_text_section", "elements": [{"type": "text", "text": "Attic"}]}]},
+	[{"type": "rich_text", "elements": [
+		{"type": "rich_text_section", "elements": [{"type": "text", "text": "Attic"}]}]},
 		{"type": "raw_text", "text": "cold"}, {"type": "raw_number", "value": 30}]]}`
 
 func (env *botEnv) theBotReadsWhatPeopleSee() {
@@ -59,7 +60,8 @@ func (env *botEnv) theBotReadsWhatPeopleSee() {
 
 	// A person's blocks repeat the text.
 	_, prompts := env.ask("C1", "bob", env.object(`{"blocks": [{"type": "rich_text", "elements": [
-		{"type": "rich_text_section", "elements": [{"type": "user", "user_id": "UBOT"}, {"type": "text", "text": " %s"}]}]}],
+		{"type": "rich_text_section", "elements": [
+			{"type": "user", "user_id": "UBOT"}, {"type": "text", "text": " %s"}]}]}],
 		"attachments": [{"from_url": "https://example.com", "title": "Advert", "text": "Buy now"}]}`, botQuestion))
 	env.expect(prompts, " question\n"+botQuestion+"\n", "-UBOT", "-Advert", "-Buy now")
 
@@ -80,13 +82,15 @@ func (env *botEnv) theBotReadsWhatPeopleSee() {
 	env.expect(prompts, "The lease is signed.", "-balcony")
 
 	alert := env.slack.Remark("C1", "", "", env.object(`{"bot_id": "B2", "subtype": "bot_message",
-		"blocks": [{"type": "header", "text": {"type": "plain_text", "text": "Office alarm"}}, {"type": "novelty", "text": 7}],
+		"blocks": [{"type": "header", "text": {"type": "plain_text", "text": "Office alarm"}},
+			{"type": "novelty", "text": 7}],
 		"attachments": [{"title": "Kettle overheated", "fields": [{"title": "Degrees", "value": 140}]}]}`))
 	_, prompts = env.say("C1", "bob", "", inThreadOf(alert))
 	env.expect(prompts, "Office alarm", "Kettle overheated", "Degrees: 140")
 
 	long := strings.Repeat("The office is loud. ", 250) + "Its bell is stuck. " + strings.Repeat("It is hot. ", 400)
-	_, prompts = env.say("C1", "bob", "", inThreadOf(env.slack.Remark("C1", "", long, slacktest.Object{"bot_id": "B2"})))
+	alert = env.slack.Remark("C1", "", long, slacktest.Object{"bot_id": "B2"})
+	_, prompts = env.say("C1", "bob", "", inThreadOf(alert))
 	env.expect(prompts, "attached: message.txt", "Its bell is stuck.")
 }
 
@@ -119,7 +123,8 @@ func (env *botEnv) aBareMentionAsksTheMessageAbove() {
 	env.expect(reply+prompts, "deactivated", "-kettle")
 
 	answer := env.replyTo(env.slack.Say("C1", "bob", "^^ ?", inThreadOf(first)))
-	env.expect(lastPrompt(env.model), " question\nAnd has the office a kettle?", "Question: Is the office warm?", "-payroll")
+	prompts = lastPrompt(env.model)
+	env.expect(prompts, " question\nAnd has the office a kettle?", "Question: Is the office warm?", "-payroll")
 	env.expect(env.slack.Click(answer, "ada", "Helpful"), "Thank you")
 	env.expect(env.admin("", "feedback list handbook --json"), "And has the office a kettle?")
 
@@ -130,7 +135,8 @@ func (env *botEnv) aBareMentionAsksTheMessageAbove() {
 func (env *botEnv) theFirstMessageOutlastsADiscussion() {
 	first := env.slack.Remark("C1", "ada", "Who runs the office in Lisbon?", nil)
 	for i := range 60 {
-		env.slack.Remark("C1", "eve", fmt.Sprintf("Remark %d: %s", i, strings.Repeat("we shall see. ", 15)), inThreadOf(first))
+		remark := fmt.Sprintf("Remark %d: %s", i, strings.Repeat("we shall see. ", 15))
+		env.slack.Remark("C1", "eve", remark, inThreadOf(first))
 	}
 
 	_, prompts := env.ask("C1", "bob", inThreadOf(first))

@@ -118,8 +118,8 @@ func (b *Bot) read(m *message) content {
 	return c
 }
 
-// linesOf returns the text of the quote, given as decoded JSON. Of a forwarded message, it leaves out the author and the
-// channel, which are no part of a question.
+// linesOf returns the text of the quote, given as decoded JSON. Of a forwarded message, it leaves out the author and
+// the channel, which are no part of a question.
 func (q quote) linesOf(decoded any) []string {
 	if !q.isForwarded() {
 		return slacktext.AppendLines(nil, decoded)

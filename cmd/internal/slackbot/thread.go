@@ -23,7 +23,8 @@ const (
 	maxTurnBytes   = 64 << 10
 )
 
-// People follow up on a direct message without opening its thread. After a longer pause, they usually change the subject.
+// People follow up on a direct message without opening its thread. After a longer pause, they usually change the
+// subject.
 const (
 	followUpTime     = 15 * time.Minute
 	maxRecentThreads = 5 // each costs a call
@@ -70,8 +71,8 @@ func (b *Bot) readThread(ctx context.Context, channel, timestamp string) (thread
 	}
 }
 
-// withRecentThreads puts the direct messages that shortly precede the thread of a question, and their threads, before it.
-// It leaves a thread alone that has become a conversation of its own.
+// withRecentThreads puts the direct messages that shortly precede the thread of a question, and their threads, before
+// it. It leaves a thread alone that has become a conversation of its own.
 func (b *Bot) withRecentThreads(ctx context.Context, own thread, question *message) (thread, error) {
 	if question.ChannelType != "im" || len(own.messages) > maxRecentThreads {
 		return own, nil

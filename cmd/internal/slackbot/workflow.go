@@ -12,8 +12,8 @@ const workflowReply = "I answer only people, and not workflows. Mention me in th
 // might reply in turn.
 func isFromWorkflow(m *message) bool { return m.WorkflowID != "" || m.BotID != "" && m.User == "" }
 
-// handleWorkflow says how to get an answer. It does so only in a thread without a reply, so that a workflow which reacts
-// to replies cannot keep the bot talking.
+// handleWorkflow says how to get an answer. It does so only in a thread without a reply, so that a workflow which
+// reacts to replies cannot keep the bot talking.
 func (b *Bot) handleWorkflow(life lifetimes, m *message) {
 	ctx, cancel := context.WithTimeout(life.answering, answerTimeout)
 	defer cancel()

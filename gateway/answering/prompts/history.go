@@ -34,8 +34,8 @@ func recentHistory(turns []*v1.Turn, maxBytes int) string {
 	return opening + text
 }
 
-// latestTurns returns the last turns that fit, and their number. A follow-up may ask to change any line of the last answer
-// or of earlier code, so these may take all the room.
+// latestTurns returns the last turns that fit, and their number. A follow-up may ask to change any line of the last
+// answer or of earlier code, so these may take all the room.
 func latestTurns(turns []*v1.Turn, maxBytes int) (text string, count int) {
 	for i, t := range slices.Backward(turns) {
 		room, isLast := maxBytes-len(text), i == len(turns)-1

@@ -23,7 +23,8 @@ func TestL12_ALongHistoryKeepsItsFirstQuestion(t *testing.T) {
 		t.Errorf("the history has %d bytes", len(got))
 	}
 
-	if got := recentHistory(turns[:3], maxBytes); strings.Count(got, "Lisbon") != 1 || strings.Contains(got, omittedTurns) {
+	got = recentHistory(turns[:3], maxBytes)
+	if strings.Count(got, "Lisbon") != 1 || strings.Contains(got, omittedTurns) {
 		t.Errorf("a short history is %q", got)
 	}
 }

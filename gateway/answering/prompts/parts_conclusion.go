@@ -16,8 +16,9 @@ import (
 
 // conclusionNote precedes the reminder in that call.
 const conclusionNote = "The user's files were read in parts, and each passage is a finding from one part. The user " +
-	"already has these findings. Write only their conclusion: one to three sentences that answer the question for the " +
-	"files as a whole. If findings disagree, say so. Never present a count or total of one part as that of the whole. "
+	"already has these findings. Write only their conclusion: one to three sentences that answer the question " +
+	"for the files as a whole, in the language of the findings. If findings disagree, say so. Never present a " +
+	"count or total of one part as that of the whole. "
 
 const errNoConclusion llm.ReplyError = "wrote none that cites them"
 

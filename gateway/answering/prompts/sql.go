@@ -22,10 +22,10 @@ const sqlRules = `You write one SQL query that answers a question from all rows 
 
 // The rules for a question with attachments, whose tables are queried apart from those of the knowledge base.
 const (
-	attachedTablesRule = "\n- The tables are files that the user has attached. If the question is about something else, " +
-		"or checks the rows against rules that it does not state, reply NONE."
-	otherTablesRule = "\n- The user has also attached files, which are not among these tables. If the question is only " +
-		`about those, as "this file" or "this sheet" is, reply NONE.`
+	attachedTablesRule = "\n- The tables are files that the user has attached. If the question is about " +
+		"something else, or checks the rows against rules that it does not state, reply NONE."
+	otherTablesRule = "\n- The user has also attached files, which are not among these tables. If the question " +
+		`is only about those, as "this file" or "this sheet" is, reply NONE.`
 )
 
 // maxFailureBytes is for a failed query with its error.

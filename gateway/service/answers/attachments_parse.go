@@ -136,7 +136,8 @@ func (s answers) parseAttachments(
 	return out, s.chooseKept(ctx, req, out.Files)
 }
 
-// withinLimits returns the required files, then the question's other files that fit, and then the last of earlier turns.
+// withinLimits returns the required files, then the question's other files that fit, and then the last of earlier
+// turns.
 func withinLimits(uploads []*v1.Attachment) (chosen, excess []*v1.Attachment, _ error) {
 	bytesLeft := attachment.MaxUploadBytes
 	take := func(a *v1.Attachment) (fits bool) {

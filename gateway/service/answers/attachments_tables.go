@@ -34,6 +34,11 @@ func (a toolAPI) QueryAttached(
 	files []*attachment.File,
 	req *v1.QueryTablesRequest,
 ) (*v1.QueryTablesResponse, []*attachment.File, error) {
+	req.KnowledgeBase = "attachments" // any id lets the limits of the API apply to the rest
+	if err := a.Validate(req); err != nil {
+		return nil, nil, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	return a.cfg.AttachedTables.Query(ctx, caller.FromContext(ctx).Principal.Tenant, files, req)

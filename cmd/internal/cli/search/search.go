@@ -264,7 +264,7 @@ func hitLocation(h *granaryv1.Hit) []string {
 
 	byteRange := fmt.Sprintf("bytes %d–%d", h.GetStart(), h.GetEnd())
 	if h.GetAttachment() != "" {
-		if h.GetPage() == 0 {
+		if h.GetPage() == 0 && h.GetEnd() > 0 { // a calculation has no range
 			parts = append(parts, byteRange)
 		}
 		return append(parts, "attachment")
