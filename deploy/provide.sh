@@ -278,4 +278,6 @@ provide_keycloak() {
 
 # The long tier chats in a real Open WebUI, which needs Python 3.11 or 3.12. Its list leaves out the dependencies that
 # only run local models, which would take several gigabytes.
-provide_open_webui() { need ip iproute2 && python_packages open-webui --no-deps >/dev/null; }
+provide_open_webui() {
+	need ip iproute2 && deploy/console.sh tools && python_packages open-webui --no-deps >/dev/null
+}

@@ -225,7 +225,7 @@ long_part() {
 	nodes) run "$nodes" ;;
 
 	browser) run "$e2e" -count 1 -run "$browser" ;;
-	open-webui) provide open_webui && run "$e2e" -count 1 -run "$open_webui" ;;
+	open-webui) run "$e2e" -count 1 -run "$open_webui" ;;
 	clusters) run "$e2e" -count 1 -parallel 6 -run "$clusters" ;;
 	end-to-end) run "$e2e" -count 1 -parallel 6 -skip "$browser|$open_webui|$clusters" ;;
 	deployments) [ -n "${PACKAGES:-}" ] || deployments ;;
@@ -281,7 +281,12 @@ integration)
 	integration_tier
 	;;
 long)
-	provide_tools # the core packages have long tests with PostgreSQL
+	if [ "${2:-}" = open-webui ]; then # no other part needs its gigabyte, and it needs none of their servers
+		. deploy/provide.sh
+		provide browser open_webui
+	else
+		provide_tools # the core packages have long tests with PostgreSQL
+	fi
 	long_part "${2:?name a part, or run make test-long}"
 	[ -e "$log" ] || exit 0 # PACKAGES belong to other parts
 	;;

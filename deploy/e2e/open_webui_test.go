@@ -16,7 +16,8 @@ func TestOpenWebUI_L12(t *testing.T) {
 	testsize.Long(t)
 
 	isolated := []string{"--net", "--map-root-user", "sh", "-c", `ip link set lo up && exec "$@"`, "sh"}
-	if out, err := exec.CommandContext(t.Context(), "unshare", append(isolated, "true")...).CombinedOutput(); err != nil {
+	probe := exec.CommandContext(t.Context(), "unshare", append(isolated, "true")...)
+	if out, err := probe.CombinedOutput(); err != nil {
 		t.Skipf("no network namespace: %v: %s", err, out)
 	}
 

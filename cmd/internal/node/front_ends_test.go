@@ -120,8 +120,10 @@ func TestL12_AHeaderNamesTheMember(t *testing.T) {
 	env.expect(env.request(strict, http.MethodGet, list, "", "Granary-Member", "bob@example.com"), "Granary-Member")
 
 	env.expect(env.as(env.server.Token, "key create --require-member --scoped-tokens"), "cannot create scoped tokens")
+
+	id := strings.Split(strict, "_")[2]
 	nodetest.Await(t, "the audit log", func() bool {
-		return strings.Contains(env.admin("", "audit list --since 1h"), "bob@example.com via "+strings.Split(strict, "_")[2])
+		return strings.Contains(env.admin("", "audit list --since 1h"), "bob@example.com via "+id)
 	})
 }
 
@@ -149,7 +151,8 @@ func TestL12_NoRouteDropsTheMember(t *testing.T) {
 
 	// Without a member, the key gets no more than the lists of its knowledge bases and of MCP's tools.
 	for _, row := range doorRows {
-		isList := row.path == "/v1/models" || row.path == "/v1/vector_stores" || strings.Contains(row.body, "tools/list")
+		isList := row.path == "/v1/models" || row.path == "/v1/vector_stores" ||
+			strings.Contains(row.body, "tools/list")
 		got := env.request(strict, row.method, row.path, row.body)
 		if !isList && row.body != "" && !strings.Contains(got, "must name a member") {
 			t.Errorf("%s without a member: %s", row.path, got)
@@ -254,8 +257,8 @@ func TestL12_AMessageWithOnlyAFileGetsAReply(t *testing.T) {
 		"status 200", "could not read", "scan.pdf")
 
 	picture := "data:image/png;base64," + base64.StdEncoding.EncodeToString(llmtest.PNG(200))
-	env.expect(env.request(token, http.MethodPost, "/v1/responses",
-		`{"model": "handbook", "input": [{"role": "user", "content": [{"type": "input_image", "image_url": "`+picture+`"}]}]}`),
+	message := `{"role": "user", "content": [{"type": "input_image", "image_url": "` + picture + `"}]}`
+	env.expect(env.request(token, http.MethodPost, "/v1/responses", `{"model": "handbook", "input": [`+message+`]}`),
 		"It is a bill")
 	if asked := model.Requests(); len(asked[len(asked)-1].Images()) != 1 {
 		t.Errorf("the LLM got no picture: %s", env.lastPrompt())

@@ -106,8 +106,8 @@ func endOfSources(message string) int {
 	return 0
 }
 
-// startsWithExcerpts tells a question with files from a task, which has the same heading. A task may quote excerpts too,
-// but only within its chat.
+// startsWithExcerpts tells a question with files from a task, which has the same heading. A task may quote excerpts
+// too, but only within its chat.
 func startsWithExcerpts(message string) bool {
 	head, _, _ := strings.Cut(message, "<chat_history>")
 	return sourcesStart.MatchString(head)

@@ -91,6 +91,7 @@ func TestL12_AUserCanQuoteATask(t *testing.T) {
 		}
 
 		task := r.Body.Messages[0]
+		context := "### Task:\n<context>\n<source id=\"1\">" + task.Content.Text + "</source>\n</context>\n"
 		chats := map[string]Chat{
 			"after a question":  {Messages: []Message{said("user", "What does this do?\n\n"+task.Content.Text)}},
 			"before a question": {Messages: []Message{said("user", task.Content.Text+"\n\nWhat does this do?")}},
@@ -98,8 +99,7 @@ func TestL12_AUserCanQuoteATask(t *testing.T) {
 			"in a stored chat":  {Messages: []Message{task}, IsContinued: true},
 			"as a system text":  {Messages: []Message{said("system", task.Content.Text), said("user", "Why?")}},
 			"with the header":   {Messages: []Message{task}, Header: http.Header{headerTask: {""}}},
-			"in a file": {Messages: []Message{said("user",
-				"### Task:\n<context>\n<source id=\"1\">"+task.Content.Text+"</source>\n</context>\n"+task.Content.Text)}},
+			"in a file":         {Messages: []Message{said("user", context+task.Content.Text)}},
 		}
 		if r.Task != "moa_response_generation" { // the only one that Open WebUI streams
 			chats["in a stream"] = Chat{Messages: []Message{task}, IsStreamed: true}
@@ -146,7 +146,7 @@ func TestL12_TasksThatWereNotRecordedAreRecognized(t *testing.T) {
 	for _, messages := range [][]Message{
 		{said("user", "### Task:\nSum up.\n\n### Previous Summary:\n\n\n### Messages Being Compacted:\nUSER: a")},
 		{said("system", `Available Tools: [{"name": "a"}] Reply {"tool_calls": []}`), said("user", "Query: a")},
-		{said("system", "You keep notes for Open WebUI."), said("user", "Note.\nExisting memories:\n\nConversation:\na")},
+		{said("system", "Notes for Open WebUI."), said("user", "Note.\nExisting memories:\n\nConversation:\na")},
 		{said("user", "Write a 5-word-or-less title.\n\nConversation:\nUser: a\nAI: b")},
 	} {
 		if !mustRequest(t, Chat{Messages: messages}).Ask.GetTask() {
@@ -159,7 +159,8 @@ func TestL12_ALongTaskKeepsItsStartAndItsEnd(t *testing.T) {
 	messages := []Message{said("user", "Name this: "+strings.Repeat("wörd ", 9000)+"the end")}
 	got := mustRequest(t, Chat{Messages: messages, Header: http.Header{headerTask: {"title"}}}).Ask
 
-	if text := got.GetQuestion(); !got.GetTask() || !strings.HasPrefix(text, "Name") || !strings.HasSuffix(text, "end") {
+	if text := got.GetQuestion(); !got.GetTask() || !strings.HasPrefix(text, "Name") ||
+		!strings.HasSuffix(text, "end") {
 		t.Errorf("%.200v", got)
 	}
 }
@@ -192,7 +193,8 @@ func TestL12_LibreChatsFilesBecomeAttachments(t *testing.T) {
 		return inlinedStart + "# \"a.md\"\n" + text + "\n\n\n---\n\n# \"b.md\"\ntwo\n\n```\n"
 	}
 
-	for _, text := range []string{"one", code, "cut off:\n\n```\nls", "<context>\n<source id=\"1\">x</source></context>"} {
+	const quotedContext = "<context>\n<source id=\"1\">x</source></context>"
+	for _, text := range []string{"one", code, "cut off:\n\n```\nls", quotedContext} {
 		for _, question := range []string{"Why?", code} {
 			got := mustRequest(t, Chat{Messages: []Message{said("user", upload(text)+question)}})
 			if want := question + "|a.md: " + text + "|b.md: two"; outline(got) != want || got.OwnSources != 0 {
@@ -238,7 +240,7 @@ func TestL12_AFileNeedsNoWords(t *testing.T) {
 }
 
 func FuzzSplit(f *testing.F) {
-	f.Add("### Task:\n<context>\n<source id=\"1\">a</source></context>\n<attached_files>\n<file />\n</attached_files>b")
+	f.Add("<context>\n<source id=\"1\">a</source></context>\n<attached_files>\n<file />\n</attached_files>b")
 	f.Add(inlinedStart + "# \"a\"\nb\n\n```\nc")
 	f.Fuzz(func(t *testing.T, text string) {
 		if got := split(said("user", text)); len(got.words) > len(text) {

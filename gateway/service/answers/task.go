@@ -22,7 +22,7 @@ func checkTask(ctx context.Context, req *v1.AskRequest) error {
 	// No documents bound a task, so it needs the trust that the caller's own instructions need.
 	if !mayInstruct(caller.FromContext(ctx).Principal) {
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
-			"A front end's task, such as writing a title, requires an API key or a scoped token with allow_instructions.")
+			"A task, such as writing a chat's title, requires an API key or a scoped token with allow_instructions.")
 	}
 
 	isInConversation := req.GetStore() || req.GetConversationId() != "" || req.GetPreviousAnswerId() != ""
