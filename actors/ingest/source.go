@@ -291,6 +291,7 @@ func (j *Job) split(
 	if mayAnnotate {
 		markdown.SetAnchors(parsed.Anchors, chunks)
 		markdown.SetMedia(parsed.Blocks, chunks)
+		markdown.SetCells(parsed.Blocks, chunks)
 	}
 	if j.Pipeline.allows(kb.FeatureChunkLinks) {
 		markdown.SetLinks(parsed.Blocks, chunks, linkResolver(j.Doc, parsed.MediaType))

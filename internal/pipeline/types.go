@@ -35,8 +35,12 @@ type Block struct {
 	Page  int // 1-based page, slide or sheet; 0 when the format has none
 
 	// Header is the byte offset into Parsed.Text at which a table's header lines end, or 0 if it
-	// has none. Parsers of all formats but Markdown name the columns in each row instead.
+	// has none. A list that names the columns in each row has only its titles there.
 	Header int
+
+	// Cells says where a table's cells are, in the encoding of package grid, with offsets from Start. It is empty in
+	// PDFs, whose pipes show that, and in Markdown.
+	Cells string `json:",omitempty"`
 
 	Figure *Figure    `json:",omitempty"` // of a BlockFigure
 	Time   *TimeRange `json:",omitempty"` // when the text is spoken; nil unless it is a transcript or subtitles

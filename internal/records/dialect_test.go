@@ -232,3 +232,14 @@ func TestTheFirstBookingOfAFileIsNoHeader_L8(t *testing.T) {
 	lines := convert(t, "bank.csv", "2026-01-02,Rent,700\n2026-01-03,Fee,5\n", Roles{})
 	expectLines(t, lines, `"column_3":700`, `"column_3":5`)
 }
+
+func TestFieldsAboveAListNameNoRecordUnlessAnEarlierImportSaidSo_L8(t *testing.T) {
+	const data = "Site: North Mill,Inspector: Ida Alder,Day: 4 May\nid,text,cost\n1,Roof,0\n2,Heating,80\n"
+	expectLines(t, convert(t, "a.csv", data, Roles{}), `1 "Roof" {"cost":0}`, `2 "Heating" {"cost":80}`)
+
+	f := &File{Name: "a.csv", Data: strings.NewReader(data), Note: func(string) {}}
+	f.Reading.Header = f.checksum([]string{"Site: North Mill", "Inspector: Ida Alder", "Day: 4 May"})
+	if lines := convertFile(t, f, Roles{}); len(lines) != 3 || !strings.Contains(lines[2], "Inspector: Ida Alder") {
+		t.Errorf("with the stored header: %q", lines)
+	}
+}

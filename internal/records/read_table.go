@@ -164,7 +164,8 @@ func (t *table) noteLayout() {
 }
 
 // chooseHeader returns the header that a query of the file would use. Scripts and the ids of records depend on the
-// names of the fields, so the plain header stays if it names all columns, or if an earlier import has used it.
+// names of the fields, so the plain header stays if an earlier import has used it, or if it names all columns and is no
+// row of fields.
 func (t *table) chooseHeader() sheet.Header {
 	if t.file.layout.DeclaresHeader() {
 		rows := make([]core.Row, len(t.first))
@@ -180,13 +181,20 @@ func (t *table) chooseHeader() sheet.Header {
 	}
 	plain, found := sheet.PlainHeader(texts), sheet.FindHeader(texts)
 
+	// Granary 0.8.0 took fields above the header for the names.
+	for at := 0; found.IsBelowFields && at < found.From; at++ {
+		if h := sheet.PlainHeader(texts[at : at+1]); t.file.usedPlainHeader(h.Names, found.Names) {
+			return sheet.Header{From: at, To: at + 1, Names: h.Names}
+		}
+	}
+
 	wasUsed := t.file.usedPlainHeader(plain.Names, found.Names)
 	if found.Names == nil && !found.IsDoubtful && !wasUsed { // the first row has its own date, as a booking does
 		t.file.Note(fmt.Sprintf("line %d is a record, so the fields are named column_1, column_2 and so on",
 			t.first[found.From].line))
 		return found
 	}
-	if found.Names == nil || wasUsed || plain.NamesAll(len(found.Names)) {
+	if found.Names == nil || wasUsed || plain.NamesAll(len(found.Names)) && !found.IsBelowFields {
 		return plain
 	}
 	return found

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/cmd/dev/internal/oracle"
@@ -21,7 +22,7 @@ func loadOffice(o options) (samples []sample, err error) {
 
 		for _, path := range paths {
 			if oracle.IsOffice(path) {
-				score := func(p *pipeline.Parsed, s *scores) { scorePairs(path, p.Text, s) }
+				score := func(p *pipeline.Parsed, s *scores) { scorePairs(path, p, s) }
 				samples = append(samples, sample{path: path, half: half, score: score})
 			}
 		}
@@ -29,7 +30,7 @@ func loadOffice(o options) (samples []sample, err error) {
 	return samples, nil
 }
 
-func scorePairs(path, text string, s *scores) {
+func scorePairs(path string, p *pipeline.Parsed, s *scores) {
 	data, err1 := os.ReadFile(path)
 	tables, err2 := oracle.ReadTables(path, data)
 	if err := errors.Join(err1, err2); err != nil {
@@ -37,10 +38,12 @@ func scorePairs(path, text string, s *scores) {
 		return
 	}
 
-	pairs := oracle.FalsePairs(tables, text)
+	pairs := oracle.FalsePairs(tables, p.Text)
 	s.check("files without a false pair", len(pairs) == 0, strings.Join(pairs, "; "))
 
 	for _, name := range oracle.ClearHeaders(tables) {
-		s.check("clear headers that name their values", strings.Contains(text, name), name)
+		isRepeated := func(b pipeline.Block) bool { return strings.Contains(p.Text[b.Start:max(b.Start, b.Header)], name) }
+		isKept := strings.Contains(p.Text, "; "+name+": ") || slices.ContainsFunc(p.Blocks, isRepeated)
+		s.check("clear headers that name their values or are repeated", isKept, name)
 	}
 }

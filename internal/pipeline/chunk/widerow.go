@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -36,9 +37,9 @@ func (w *wideRows) add(row span) {
 	}
 	text := w.doc.Text
 	for _, line := range w.lines[len(w.names):] {
-		w.names = append(w.names, namesIn(text, line))
+		w.names = append(w.names, w.namesIn(line))
 	}
-	parts := cells(text, row, len(w.lines) > 0)
+	parts := w.cellsOf(row)
 	key := newName(text[parts[0].start:parts[0].end], len(w.lines) > 0)
 	parts[0].start = opening
 	for from := 0; from < len(parts); {
@@ -166,8 +167,18 @@ func (w *wideRows) nameCost(column int) int {
 	return sum
 }
 
-func namesIn(text string, line span) []name {
-	parts := cells(text, line, true)
+// cellsOf splits a row or a header line. Only in Markdown does a bar at its start open the first cell. Otherwise it ends
+// an empty one.
+func (w *wideRows) cellsOf(row span) []span {
+	parts := cells(w.doc.Text, row, len(w.lines) > 0)
+	if len(w.lines) > 0 && w.block.Cells != "" && w.doc.Text[row.start] == '|' {
+		return slices.Insert(parts, 0, span{row.start, row.start})
+	}
+	return parts
+}
+
+func (w *wideRows) namesIn(line span) []name {
+	text, parts := w.doc.Text, w.cellsOf(line)
 	names := make([]name, len(parts))
 	for i, c := range parts {
 		names[i] = newName(text[c.start:c.end], true)

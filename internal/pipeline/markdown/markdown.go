@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/grid"
 )
 
 // Letters of a layout. They are stored, so their meaning never changes.
@@ -122,7 +123,7 @@ func Render(p Part) string {
 		return p.Text
 	}
 	var out strings.Builder
-	blocks := p.blocks()
+	blocks, cells := p.blocks(), p.cells()
 	for i, b := range blocks {
 		end := len(p.Text)
 		if i+1 < len(blocks) {
@@ -141,10 +142,22 @@ func Render(p Part) string {
 		case out.Len() > 0 || p.Offset > 0:
 			out.WriteString("\n\n")
 		}
-		if i == 0 && b.continued && b.letter == 't' {
-			text = p.repeatedHeader() + strings.TrimSpace(text)
+		if b.letter != 't' {
+			out.WriteString(p.render(b.letter, text))
+			continue
 		}
-		out.WriteString(p.render(b.letter, text))
+
+		head := ""
+		if i == 0 && b.continued {
+			head = p.repeatedHeader()
+		}
+
+		var own []grid.Cell
+		if own, cells = cutCells(cells, b.start-p.Offset, end); len(own) > 0 {
+			out.WriteString(renderGrid(head, text, own))
+		} else {
+			out.WriteString(p.render(b.letter, head+strings.TrimSpace(text)))
+		}
 	}
 	return out.String()
 }
@@ -177,7 +190,7 @@ func (p Part) render(letter byte, text string) string {
 	}
 	switch letter {
 	case 't':
-		return renderTables(text)
+		return renderInferred(text, p.MediaType == "application/pdf" || strings.HasPrefix(p.MediaType, "image/"))
 	case 'q':
 		return "> " + strings.ReplaceAll(p.escape(strings.TrimPrefix(strings.ReplaceAll(text, "\n> ", "\n"),
 			"> ")), "\n", "\n> ")

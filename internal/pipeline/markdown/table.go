@@ -1,223 +1,205 @@
 package markdown
 
 import (
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/pipeline/grid"
 )
 
-// Parsers write a table as one line for each row, in one of three forms: named cells ("Item: Lamp; Shelf: B1"),
-// a key and its value ("Room: 12"), or cells between bars ("Lamp | B1"). This file turns them back into grids.
-
 const (
-	// maxColumns bounds the empty cells that a sparse table is padded with. A wider one starts a new grid.
+	// maxColumns bounds the empty cells that a row is padded with at its end.
 	maxColumns = 64
-	// maxNameBytes is the length of the longest text that is taken for a column's name.
-	maxNameBytes = 400
-	// maxSubheadings is how many lines without cells may lie between two rows of one grid.
-	maxSubheadings = 8
+	// maxPadding bounds the empty cells before the values of all rows of a grid. A few bytes of a sparse list could
+	// otherwise ask for millions. Beyond that, a new grid begins, which has only the columns that its rows use.
+	maxPadding = 1 << 16
 )
 
-var delimiterRow = regexp.MustCompile(`^\|?( *:?-+:? *\|)+( *:?-+:? *)?$`)
+// gridWriter renders a table block from its cells. The block may hold titles, notes and several tables.
+type gridWriter struct {
+	out []string // finished grids and paragraphs
 
-// field is a cell with the name of its column, which may be empty.
-type field struct{ name, value string }
+	names   map[int]string // of the open grid, by column
+	rows    [][]gridCell
+	columns map[int]bool // that have a value
+	texts   []string     // lines since its last row, which are subheadings if another row follows
+}
 
-// renderTables renders a table block, which may hold titles, notes and several tables.
-func renderTables(text string) string {
-	lines := strings.Split(text, "\n")
-	if len(lines) > 1 && delimiterRow.MatchString(strings.TrimSpace(lines[1])) {
-		return text // Markdown already
+type gridCell struct {
+	column int
+	text   string
+}
+
+// renderGrid renders a table block. head is what its chunks repeat, if the text begins further down in the table.
+func renderGrid(head, text string, cells []grid.Cell) string {
+	var w gridWriter
+	w.flush()
+	w.addHead(head)
+
+	// The text may begin within a row, whose other cells are unknown.
+	for len(cells) > 0 && cells[0].Role == grid.Next {
+		cells = cells[1:]
 	}
-	rows, counts := make([][]field, len(lines)), map[string]int{}
-	for i, line := range lines {
-		rows[i] = splitFields(line)
-		for _, f := range rows[i] {
-			counts[f.name]++
+
+	at := 0
+	for len(cells) > 0 {
+		n := 1
+		for n < len(cells) && cells[n].Role == grid.Next {
+			n++
+		}
+
+		lineStart := at + strings.LastIndexByte(text[at:cells[0].Start], '\n') + 1
+		w.addTexts(text[at:lineStart])
+		w.addRow(text, lineStart, cells[:n])
+		at, cells = cells[n-1].End, cells[n:]
+	}
+
+	w.addTexts(text[at:])
+	w.flush()
+	return strings.Join(w.out, "\n\n")
+}
+
+// addHead adds repeated lines. The first of the widest is the header, and those before it are titles.
+func (w *gridWriter) addHead(head string) {
+	var rows [][]string
+	for line := range strings.Lines(head) {
+		rows = append(rows, splitBars(strings.TrimSpace(line)))
+	}
+
+	header, width := len(rows), 1
+	for i, row := range rows {
+		if len(row) > width {
+			header, width = i, len(row)
 		}
 	}
-	var w tableWriter
-	for i, line := range lines {
-		row := mergeStrayFields(rows[i], counts, len(lines))
-		switch bars := splitBars(line); {
-		case len(bars) > 1 && len(row) < 2:
-			w.barRow(bars)
-		case len(row) > 1, row[0].name != "" && slices.Contains(w.columns, row[0].name):
-			w.namedRow(row)
-		case row[0].name != "" && (w.form == formKeyed || w.form == formNone && i+1 < len(lines) && isPair(rows[i+1], lines[i+1])):
-			w.begin(formKeyed, []string{"", ""})
-			w.rows = append(w.rows, []string{row[0].name, row[0].value})
-		case w.form != formNone && w.continuesIn(rows[i+1:], lines[i+1:]):
-			w.rows = append(w.rows, []string{line}) // a subheading
-		default:
-			w.flush()
-			w.out = append(w.out, Part{}.escape(strings.TrimSpace(line)))
-		}
+
+	for _, row := range rows[:header] {
+		w.addTexts(strings.Join(row, " | "))
 	}
 	w.flush()
-	return strings.Join(slices.DeleteFunc(w.out, func(s string) bool { return s == "" }), "\n\n")
-}
 
-func isPair(row []field, line string) bool {
-	return len(row) == 1 && row[0].name != "" && !strings.Contains(line, " | ")
-}
-
-// splitFields splits a line before each "; name: ". It returns at least one field.
-func splitFields(line string) (row []field) {
-	start, at := 0, 0
-	emit := func(text string) {
-		name, value, named := strings.Cut(text, ": ")
-		if !named || len(name) > maxNameBytes || strings.Contains(name, " | ") {
-			name, value = "", text
-		}
-		row = append(row, field{name, value})
-	}
-	for segment := range strings.SplitSeq(line, "; ") {
-		if n := strings.Index(segment,
-			": "); at > 0 && n > 0 && n <= maxNameBytes && !strings.Contains(segment[:n], " | ") {
-			emit(line[start : at-2])
-			start = at
-		}
-		at += len(segment) + 2
-	}
-	emit(line[start:])
-	return row
-}
-
-// mergeStrayFields undoes splits inside a cell. A name that no other row has is part of a value if it starts in
-// lower case among capitalized names, or if it stands where other rows have an unnamed label.
-func mergeStrayFields(row []field, counts map[string]int, lines int) []field {
-	if len(row) < 2 || lines < 2 {
-		return row
-	}
-	out := row[:1:1]
-	if first := row[0]; counts[first.name] == 1 && first.name != "" && counts[row[1].name] > 1 && counts[""] > 0 {
-		out[0] = field{value: first.name + ": " + first.value}
-	}
-	isLower := func(name string) bool { return name != "" && name[0] >= 'a' && name[0] <= 'z' }
-	for _, f := range row[1:] {
-		if last := &out[len(out)-1]; counts[f.name] == 1 && isLower(f.name) && !isLower(last.name) &&
-			len(last.value) < 4*maxNameBytes {
-			last.value += "; " + f.name + ": " + f.value
-		} else {
-			out = append(out, f)
-		}
-	}
-	return out
-}
-
-// splitBars splits a line at each bar that has a space or the line's end on both sides.
-func splitBars(line string) (cells []string) {
-	start := 0
-	for i := range len(line) {
-		if line[i] == '|' && (i == 0 || line[i-1] == ' ') && (i+1 == len(line) || line[i+1] == ' ') {
-			cells, start = append(cells, strings.TrimSpace(line[start:i])), i+1
-		}
-	}
-	return append(cells, strings.TrimSpace(line[start:]))
-}
-
-type tableForm uint8
-
-const (
-	formNone tableForm = iota
-	formNamed
-	formKeyed
-	formBars
-)
-
-// tableWriter collects the rows of one grid at a time.
-type tableWriter struct {
-	out     []string // finished grids and paragraphs
-	form    tableForm
-	columns []string
-	rows    [][]string
-}
-
-// begin starts a grid, unless one of that form is open. It reports whether it did.
-func (w *tableWriter) begin(form tableForm, columns []string) bool {
-	if w.form == form {
-		return false
-	}
-	w.flush()
-	w.form, w.columns = form, columns
-	return true
-}
-
-// continuesIn reports whether the next of these lines, after further subheadings, is a row of the open grid.
-func (w *tableWriter) continuesIn(rows [][]field, lines []string) bool {
-	for i, line := range lines[:min(len(lines), maxSubheadings)] {
-		if len(splitBars(line)) > 1 && w.form == formBars || w.form == formNamed && w.sharesColumn(rows[i]) {
-			return true
-		}
-		if len(rows[i]) > 1 || strings.TrimSpace(line) == "" {
-			break
-		}
-	}
-	return false
-}
-
-func (w *tableWriter) sharesColumn(row []field) bool {
-	return len(w.columns) <= maxColumns && slices.ContainsFunc(row, func(f field) bool {
-		return f.name != "" && slices.Contains(w.columns, f.name)
-	})
-}
-
-// barRow adds a row of cells. The first row of a grid is its header.
-func (w *tableWriter) barRow(cells []string) {
-	if !w.begin(formBars, cells) {
-		w.rows = append(w.rows, cells)
-	}
-}
-
-// namedRow puts each value under its column. It inserts unknown columns where the row has them.
-func (w *tableWriter) namedRow(row []field) {
-	if w.form == formNamed && !w.sharesColumn(row) &&
-		!slices.EqualFunc(w.columns, row, func(name string, f field) bool { return name == f.name }) {
-		w.flush()
-	}
-	w.begin(formNamed, nil)
-	cells, at := make([]string, len(w.columns)), 0
-	for _, f := range row {
-		if n := slices.Index(w.columns[at:], f.name); n >= 0 {
-			at += n
-		} else {
-			w.columns, cells = slices.Insert(w.columns, at, f.name), slices.Insert(cells, at, "")
-			for i, earlier := range w.rows {
-				if at < len(earlier) {
-					w.rows[i] = slices.Insert(earlier, at, "")
-				}
+	for i, row := range rows[header:] {
+		var cells []gridCell
+		for column, text := range row {
+			if cells = append(cells, gridCell{column, text}); i == 0 {
+				w.names[column] = text
 			}
 		}
-		cells[at] = f.value
-		at++
+		if i > 0 {
+			w.rows = append(w.rows, cells)
+		}
 	}
-	w.rows = append(w.rows, cells)
 }
 
-// flush writes the open grid.
-func (w *tableWriter) flush() {
-	if w.form == formNone {
-		return
+func (w *gridWriter) addTexts(lines string) {
+	for line := range strings.Lines(lines) {
+		if line = strings.TrimSpace(line); line != "" {
+			w.texts = append(w.texts, line)
+		}
 	}
-	width := len(w.columns)
-	for _, row := range w.rows {
+}
+
+// addRow adds the cells of a line that begins at an offset of the text.
+func (w *gridWriter) addRow(text string, at int, cells []grid.Cell) {
+	role := cells[0].Role
+	if cells[0].BeginsTable {
+		w.flush()
+	}
+
+	switch {
+	case role == grid.TextRow:
+		w.addTexts(oneLine(text[cells[0].Start:cells[0].End]))
+		return
+	case role == grid.HeaderRow:
+		for _, c := range cells {
+			w.names[c.Column] = text[c.Start:c.End]
+		}
+		return
+	case len(w.columns) == 0 && len(w.names) == 0, // the texts are titles
+		role == grid.NamedRow && len(w.rows)*len(w.columns) > maxPadding+len(text):
+		w.flush()
+	}
+
+	for _, subheading := range w.texts {
+		w.rows = append(w.rows, []gridCell{{column: -1, text: subheading}})
+	}
+	w.texts = nil
+
+	row := make([]gridCell, len(cells))
+	for i, c := range cells {
+		row[i], w.columns[c.Column] = gridCell{c.Column, text[c.Start:c.End]}, true
+
+		// The shortest name is the column's own. A long merged cell has those of all its columns.
+		name := strings.TrimSuffix(oneLine(text[at:c.Start]), ":")
+		if i > 0 {
+			name = strings.TrimSpace(strings.TrimPrefix(name, ";"))
+		}
+		if known := w.names[c.Column]; role == grid.NamedRow && name != "" && (known == "" || len(name) < len(known)) {
+			w.names[c.Column] = name
+		}
+		at = c.End
+	}
+	w.rows = append(w.rows, row)
+}
+
+// flush writes the open grid, and the lines below it.
+func (w *gridWriter) flush() {
+	for column := range w.names {
+		w.columns[column] = true
+	}
+
+	switch columns := slices.Sorted(maps.Keys(w.columns)); {
+	case len(columns) == 1 && len(w.names) == 0: // lines of text
+		for _, row := range w.rows {
+			w.out = append(w.out, Part{}.escape(oneLine(row[0].text)))
+		}
+	case len(columns) > 0:
+		names := make([]string, len(columns))
+		for i, column := range columns {
+			names[i] = w.names[column]
+		}
+
+		rows := make([][]string, len(w.rows))
+		for i, row := range w.rows {
+			for _, c := range row {
+				position, _ := slices.BinarySearch(columns, c.column)
+				rows[i] = append(append(rows[i], make([]string, max(0, position-len(rows[i])))...), c.text)
+			}
+		}
+		w.out = append(w.out, formatTable(names, rows))
+	}
+
+	for _, text := range w.texts {
+		w.out = append(w.out, Part{}.escape(text))
+	}
+	*w = gridWriter{out: w.out, names: map[int]string{}, columns: map[int]bool{}}
+}
+
+// formatTable writes a table of GitHub Flavored Markdown.
+func formatTable(names []string, rows [][]string) string {
+	width := len(names)
+	for _, row := range rows {
 		width = max(width, len(row))
 	}
+
 	var b strings.Builder
-	writeRow(&b, w.columns, width)
+	writeRow(&b, names, width)
 	b.WriteString("\n|" + strings.Repeat(" --- |", width))
-	for _, row := range w.rows {
+	for _, row := range rows {
 		b.WriteByte('\n')
 		writeRow(&b, row, min(width, maxColumns))
 	}
-	*w = tableWriter{out: append(w.out, b.String())}
+	return b.String()
 }
 
 func writeRow(b *strings.Builder, cells []string, width int) {
 	b.WriteByte('|')
 	for _, cell := range cells {
-		b.WriteString(" " + strings.ReplaceAll(escapeInline(cell), "|", `\|`) + " |")
+		b.WriteString(" " + strings.ReplaceAll(escapeInline(oneLine(cell)), "|", `\|`) + " |")
 	}
 	b.WriteString(strings.Repeat("  |", max(0, width-len(cells))))
 }
+
+// oneLine removes line breaks, which a long row has where one chunk ends and the next begins.
+func oneLine(text string) string { return strings.TrimSpace(strings.ReplaceAll(text, "\n", " ")) }

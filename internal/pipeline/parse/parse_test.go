@@ -110,7 +110,7 @@ p Grain is stored dry.
 h2 Kinds
 li wheat
 li rye
-table Name: wheat; Tons: 12
+table Name | Tons⏎wheat | 12
 p boxed
 p See the appendix.`)
 	if p.Title != "Annual report" || p.Metadata["author"] != "Ada" || p.Metadata["created"] != "2024-05-01T00:00:00Z" {

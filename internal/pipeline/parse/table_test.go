@@ -38,7 +38,7 @@ func TestC4_MergedCellsOfHTMLStandInTheirColumnsAndRows(t *testing.T) {
 	parsetest.WantOutline(t, p, `
 p Sales
 table Region: North; 2024 Q1: 1; 2024 Q2: 2; Note: a⏎Region: North; 2024 Q1: closed; 2024 Q2: closed; Note: b
-table Prices⏎Grain: Rye; Euro: 9`)
+table Prices⏎Grain | Euro⏎Rye | 9`)
 }
 
 func TestC4_MergedCellsAndMarkedHeadersOfDOCX(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline"
@@ -67,6 +68,8 @@ type answerFrame struct {
 	Blocks int              `json:"blocks"` // count
 	// Media is the number of blocks with a figure, a time or links. Unless it is 0, their frame follows the blocks.
 	Media int `json:"media,omitempty"`
+	// HasCells announces a frame with the cells of the tables, which follows that.
+	HasCells bool `json:"has_cells,omitempty"`
 	// Chunked announces one more frame, with Parsed.ChunkHeadings as JSON.
 	Chunked bool `json:"chunked,omitempty"`
 
@@ -135,6 +138,7 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	meta := *out
 	meta.Text, meta.Blocks = "", nil
 	media := mediaOf(out.Blocks)
+	hasCells := slices.ContainsFunc(out.Blocks, func(b pipeline.Block) bool { return b.Cells != "" })
 	if err := writeJSON(
 		w,
 		answerFrame{
@@ -143,6 +147,7 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 			Text:    len(out.Text),
 			Blocks:  len(out.Blocks),
 			Media:   len(media),
+			HasCells: hasCells,
 			Chunked: out.ChunkHeadings != nil,
 		},
 	); err != nil {
@@ -156,6 +161,11 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	}
 	if len(media) > 0 {
 		if err := writeJSON(w, media); err != nil {
+			return err
+		}
+	}
+	if hasCells {
+		if err := writeCells(w, out.Blocks); err != nil {
 			return err
 		}
 	}
@@ -215,6 +225,11 @@ func readAnswer(
 	}
 	if a.Media > 0 {
 		if err := readMedia(r, out.Blocks); err != nil {
+			return nil, nil, err
+		}
+	}
+	if a.HasCells {
+		if err := readCells(r, out); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -18,6 +18,7 @@ func TestAnswersSurviveTheProtocol(t *testing.T) {
 			End:    18,
 			Page:   3,
 			Header: 12,
+			Cells:  "H0.5p1.5",
 		}},
 		Metadata: map[string]string{"author": "x"}, Warnings: []string{"w"},
 	}

@@ -80,6 +80,8 @@ type Header struct {
 	Names    []string // of the columns
 
 	IsDoubtful bool // the row at From has figures, and may be the header or data
+
+	IsBelowFields bool // the titles have filled-in fields, which may be as wide as the table
 }
 
 // FindHeader finds the header among the first rows of a sheet, of which there must be one. None may be empty.
@@ -87,6 +89,12 @@ func FindHeader(texts [][]string) Header {
 	texts = slices.Clone(texts[:min(len(texts), core.HeaderScanRows)])
 	for i := 0; i+1 < len(texts) && (core.Filled(texts[i]) == 1 || isMergedTitle(texts[i])); i++ {
 		texts[i] = texts[i][:slices.IndexFunc(texts[i], core.HasText)+1]
+	}
+
+	if at := core.HeaderBelowFields(texts); at > 0 {
+		h := FindHeader(texts[at:])
+		h.From, h.To, h.IsBelowFields = at+h.From, at+h.To, true
+		return h
 	}
 
 	h := core.FindHeader(texts)

@@ -228,3 +228,22 @@ func TestEndlessQueriesAndHugeValuesAreStopped_L8(t *testing.T) {
 		t.Errorf("a large result has %d of %d rows", len(got.Rows), got.RowCount)
 	}
 }
+
+func TestFieldsAboveAListAreNotItsHeader_L8(t *testing.T) {
+	const list = "Item,Status,Defect,Cost\nRoof,Done,none,0\nHeating,Open,Pump leaks,80\n"
+	for _, fields := range []string{
+		"Site: North Mill,Builder: Alder Works,Inspector: Ida Alder,Day: 4 May\n",
+		"Site:,North Mill,Inspector:,Ida Alder\n",
+		"Checklist,,,\nProject,North Mill,Author,Ida Alder\n",
+	} {
+		got := run(t, "SELECT Defect FROM t WHERE Cost > 0", csvSource("t", fields+list))
+		if got.Error != nil || len(got.Rows) != 1 || got.Rows[0][0] != "Pump leaks" {
+			t.Errorf("below %q: %+v", fields, got)
+		}
+	}
+
+	// Names may look like fields.
+	for _, header := range []string{"Q1: Your team,Q2: Your verdict", "Account: Name,Account: Status"} {
+		check(t, run(t, "SELECT count(*) FROM t", csvSource("t", header+"\nAlder Group,Good\nBirch,Fair\nCedar,Good\n")), "3", "")
+	}
+}

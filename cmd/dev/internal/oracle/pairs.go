@@ -40,9 +40,9 @@ func areFields(upper, lower []Cell, column int) bool {
 	return startsWithField(upper) && startsWithField(lower) || upper[column].hasColon() && lower[column].hasColon()
 }
 
-// ClearHeaders returns a pair for each table that begins with a row of bold or shaded cells above as many plain ones.
-// It checks the opposite of [FalsePairs], which a parser that pairs nothing would pass.
-func ClearHeaders(tables []Table) (pairs []string) {
+// ClearHeaders returns a name for each table that begins with a row of bold or shaded cells above as many plain ones.
+// It checks the opposite of [FalsePairs], which a parser that drops all names would pass.
+func ClearHeaders(tables []Table) (names []string) {
 	for _, table := range tables {
 		if len(table) < 2 || len(table[0]) < 2 || len(table[0]) != len(table[1]) {
 			continue
@@ -55,11 +55,10 @@ func ClearHeaders(tables []Table) (pairs []string) {
 			isClear = isClear && hasLetter && value.Text != "" && name.standsOutFrom(value)
 		}
 		if isClear {
-			// Only the name is compared, because dates and numbers are written in other formats.
-			pairs = append(pairs, "; "+pairOf(table[0][1], Cell{}))
+			names = append(names, strings.TrimSuffix(table[0][1].Text, ":"))
 		}
 	}
-	return pairs
+	return names
 }
 
 func pairOf(name, value Cell) string { return strings.TrimSuffix(name.Text, ":") + ": " + value.Text }

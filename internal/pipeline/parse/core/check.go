@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/grid"
 )
 
 // Check verifies the invariants of a result, which package parse documents. It is used by tests, and on the
@@ -32,6 +33,8 @@ func Check(p *pipeline.Parsed) error {
 			return fmt.Errorf("block %d has level %d", i, b.Level)
 		case b.Header != 0 && (b.Header <= b.Start || b.Header > b.End || b.Kind != pipeline.BlockTable):
 			return fmt.Errorf("block %d has a header that ends at %d", i, b.Header)
+		case !hasValidCells(p.Text[b.Start:b.End], b.Cells):
+			return fmt.Errorf("block %d has a cell outside of its text", i)
 		case b.Page < 0 || b.Page > p.Pages:
 			return fmt.Errorf("block %d is on page %d of %d", i, b.Page, p.Pages)
 		case b.Figure != nil && !isValidFigure(b):
@@ -57,4 +60,14 @@ func isValidFigure(b pipeline.Block) bool {
 	hasValidBox := f.Box.IsZero() || f.Box.IsValid()
 	describedInside := 0 <= f.Described && f.Described < b.End-b.Start
 	return pipeline.IsFigureID(f.ID) && hasValidBox && describedInside
+}
+
+func hasValidCells(text, cells string) bool {
+	reader := grid.NewReader(cells, 0)
+	for c, ok := reader.Next(); ok; c, ok = reader.Next() {
+		if c.Start >= c.End || c.End > len(text) || !utf8.ValidString(text[c.Start:c.End]) {
+			return false
+		}
+	}
+	return true
 }

@@ -50,7 +50,12 @@ func (b *Builder) Include(p *pipeline.Parsed, demote int) error {
 			return err
 		}
 		b.LinkText(from, LinkedText{p.Text[block.Start:block.End], block.Links})
-		if block.Header > 0 && len(b.Blocks) > n && b.Blocks[n].End-b.Blocks[n].Start == block.End-block.Start {
+		if len(b.Blocks) == n || b.Blocks[n].End-b.Blocks[n].Start != block.End-block.Start {
+			continue
+		}
+
+		b.Blocks[n].Cells = block.Cells
+		if block.Header > 0 {
 			b.Blocks[n].Header = b.Blocks[n].Start + block.Header - block.Start
 		}
 	}

@@ -115,17 +115,6 @@ func Filled(row []string) int { return countOf(row, HasText) }
 // firstFilled is the first column with text, 0 if there is none.
 func firstFilled(row []string) int { return max(slices.IndexFunc(row, HasText), 0) }
 
-// joinFilled joins the non-empty cells with " | ".
-func joinFilled(row []string) string {
-	var cells []string
-	for _, cell := range row {
-		if HasText(cell) {
-			cells = append(cells, Collapse(cell))
-		}
-	}
-	return strings.Join(cells, " | ")
-}
-
 // UsedColumns reports for each column whether any row has text in it.
 func UsedColumns(rows [][]string) []bool {
 	used := []bool{}

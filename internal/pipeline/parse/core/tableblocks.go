@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/grid"
 )
 
 // tableSection is the text from one header to the next. Its chunks repeat the bytes [start, headEnd): titles, and a
@@ -14,48 +15,47 @@ func (s tableSection) hasHead() bool { return s.headEnd > s.start }
 
 // blocks joins the sections that have nothing to repeat.
 func (t *TableText) blocks() []tableSection {
-	const minBytes = 400 // a shorter section further down is rather a part of a form, and fits into one chunk
-
 	blocks := []tableSection{{}}
-	for i, s := range t.sections {
-		if s.start == 0 {
+	for _, s := range t.sections {
+		switch {
+		case s.start == 0:
 			blocks[0] = s
-			continue
-		}
-
-		if t.endOf(t.sections, i)-s.headEnd < minBytes {
-			s.headEnd = 0
-		}
-		if s.hasHead() || blocks[len(blocks)-1].hasHead() {
+		case s.hasHead() || blocks[len(blocks)-1].hasHead():
 			blocks = append(blocks, s)
 		}
 	}
 	return blocks
 }
 
-func (t *TableText) endOf(sections []tableSection, i int) int {
-	if i+1 < len(sections) {
-		return sections[i+1].start
-	}
-	return t.Len()
-}
-
-// addTableBlocks adds the text of t, and marks the lines that chunks repeat.
+// addTableBlocks adds the text of t with its cells, and marks the lines that chunks repeat.
 func (b *Builder) addTableBlocks(t *TableText) error {
 	text, blocks := t.String(), t.blocks()
+	cells := grid.NewReader(t.cells.String(), 0)
+
 	for i, s := range blocks {
+		start, end := s.start, len(text)
+		if i+1 < len(blocks) {
+			end = blocks[i+1].start
+		}
+		if strings.HasPrefix(text[start:end], "\n") {
+			start++
+		}
+
 		n := len(b.Blocks)
-		if err := b.Add(pipeline.BlockTable, 0, text[s.start:t.endOf(blocks, i)]); err != nil {
+		if err := b.Add(pipeline.BlockTable, 0, text[start:end]); err != nil {
 			return err
 		}
-		if len(b.Blocks) == n || !s.hasHead() {
+		if len(b.Blocks) == n {
 			continue
 		}
 
-		// Add has cleaned the text likewise.
-		head := strings.TrimSpace(StripControl(strings.ToValidUTF8(text[s.start:s.headEnd], "\uFFFD")))
-		if block := &b.Blocks[n]; head != "" && block.Start+len(head) < block.End {
-			block.Header = block.Start + len(head)
+		var own grid.Writer
+		cells.CopyTo(&own, start, end)
+
+		block := &b.Blocks[n]
+		block.Cells = own.String()
+		if s.hasHead() && s.headEnd < end {
+			block.Header = block.Start + s.headEnd - start
 		}
 	}
 	return nil

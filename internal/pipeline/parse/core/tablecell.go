@@ -1,9 +1,11 @@
 package core
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // cellShape classifies the text of a cell. Higher values are less likely to be column names.
@@ -72,6 +74,25 @@ func isNumeric(cell string) bool {
 	return shapeOf(cell) == shapeNumber || StartsLikeNumber(cell) && len(cell) < 16 && patternOf(cell) == "0a"
 }
 
+// isFigure reports whether a cell is a number in any notation, also after a currency such as "Rp".
+func isFigure(cell string) bool {
+	return isNumeric(cell) || 2*countOf([]byte(cell), func(c byte) bool { return '0' <= c && c <= '9' }) > len(cell)
+}
+
+func isWords(cell string) bool { return shapeOf(cell) <= shapeSentence }
+
+// isValue reports whether a cell can be no name of a column: an amount, an address or a placeholder.
+func isValue(cell string) bool { return isAmount(cell) || shapeOf(cell) == shapeAddress || isPlaceholder(cell) }
+
+// isPlaceholder reports whether a cell of a template is to be replaced, as "[Name of the client]" is.
+func isPlaceholder(cell string) bool {
+	isEnclosed := func(open, closing string) bool { return strings.HasPrefix(cell, open) && strings.HasSuffix(cell, closing) }
+	return strings.Contains(cell, " ") && (isEnclosed("[", "]") || isEnclosed("<", ">"))
+}
+
+// isMark reports whether a cell is a single character, as the crosses of a matrix are.
+func isMark(cell string) bool { return utf8.RuneCountInString(cell) == 1 }
+
 // StartsLikeNumber reports whether a digit follows any sign or currency symbol.
 func StartsLikeNumber(s string) bool {
 	s = strings.TrimLeft(s, "+-$€£.,( ")
@@ -110,6 +131,8 @@ func countOf[T any](cells []T, f func(T) bool) int {
 	}
 	return n
 }
+
+func distinctCount(values []string) int { return len(slices.Compact(slices.Sorted(slices.Values(values)))) }
 
 // isLabel reports whether a cell is, or ends in, a common name of a column or form field.
 func isLabel(cell string) bool {

@@ -40,16 +40,18 @@ func FindHeader(all [][]string) headerInfo {
 	for titles < len(rows) && Filled(rows[titles]) <= 1 {
 		titles++
 	}
+	fieldsEnd := HeaderBelowFields(rows)
+	titles = max(titles, fieldsEnd)
 	h.From, h.To = titles, titles
 	if h.keyed = isKeyValueTable(leadingPairs(rows[titles:])); h.keyed {
 		return h
 	}
 	best := -1
 	for i := 0; i+1 < len(rows) && i < MaxTitleRows; i++ {
-		if i+2 < len(rows) && isTwoRowHeader(rows[i], rows[i+1], rows[i+2]) {
+		if i >= fieldsEnd && i+2 < len(rows) && isTwoRowHeader(rows[i], rows[i+1], rows[i+2]) {
 			return headerInfo{From: i, To: i + 2, width: h.width, startsTable: true}
 		}
-		if Filled(rows[i]) <= 1 {
+		if Filled(rows[i]) <= 1 || i < titles {
 			continue
 		}
 		// A header below rows that may be data needs strong evidence.
@@ -116,26 +118,10 @@ func headerScore(row []string, below [][]string) (score int, plain bool) {
 	if len(below) == 0 {
 		return -1, false
 	}
-	periods, against, never := countOf(row, isPeriod), false, 0
-	counts := endsInSequence(row) && !endsInSequence(below[0])
-	for i, head := range row {
-		values := columnOf(below, i)
-		s := 0
-		switch {
-		case head == Spanned:
-		case head == "" && i == 0:
-			s = 1
-		case head == "":
-			s = -2 * min(len(values)*2/max(len(below), 1), 1)
-		case counts && strings.Trim(head, "0123456789") == "":
-			s = 1
-		case isPeriod(head):
-			s = periodScore(row, i, periods, values)
-		case i == 0 && len(row) == 2:
-			s = min(nameScore(head, values), 1+countOf(values, isNumeric)) // as likely a key
-		default:
-			s = nameScore(head, values)
-		}
+	against, never := false, 0
+	scorer := newColumnScorer(row, below[0])
+	for i := range row {
+		s := scorer.score(i, columnOf(below, i), len(below))
 		score += s
 		if s == valueCellScore {
 			never++
@@ -150,6 +136,37 @@ func headerScore(row []string, below [][]string) (score int, plain bool) {
 		return -1, false // the fields of a form, side by side
 	}
 	return score, !against && score >= Filled(row)+len(row)/4
+}
+
+// columnScorer scores the cells of a row as the names of their columns.
+type columnScorer struct {
+	row     []string
+	periods int
+	counts  bool // the row ends in consecutive numbers, and the next does not
+}
+
+func newColumnScorer(row, next []string) columnScorer {
+	return columnScorer{row, countOf(row, isPeriod), endsInSequence(row) && !endsInSequence(next)}
+}
+
+// score scores column i, which has the given values in so many rows.
+func (s columnScorer) score(i int, values []string, rows int) int {
+	switch head := s.row[i]; {
+	case head == Spanned:
+		return 0
+	case head == "" && i == 0:
+		return 1
+	case head == "":
+		return -2 * min(len(values)*2/max(rows, 1), 1)
+	case s.counts && strings.Trim(head, "0123456789") == "":
+		return 1
+	case isPeriod(head):
+		return periodScore(s.row, i, s.periods, values)
+	case i == 0 && len(s.row) == 2:
+		return min(nameScore(head, values), 1+countOf(values, isNumeric)) // as likely a key
+	default:
+		return nameScore(head, values)
+	}
 }
 
 func byFilled(a, b []string) int { return Filled(a) - Filled(b) }
@@ -209,7 +226,7 @@ func nameScore(head string, values []string) int {
 		return -1
 	case len(values) > 1 && mostValues(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
 		return 1
-	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
+	case len(values) > 3 && distinctCount(values)*2 <= len(values):
 		return 1 // a categorical column, and head is not one of its values
 	}
 	return 0
@@ -245,7 +262,7 @@ func isKeyValueTable(rows [][]string) bool {
 	switch first := rows[0][1]; {
 	case endsInColon(keys[0]) && !endsInColon(first):
 		return true
-	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
+	case len(rows) < 2 || isLabel(first) || distinctCount(keys) < len(keys):
 		return false
 	}
 	words := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords })

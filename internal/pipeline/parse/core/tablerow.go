@@ -58,6 +58,9 @@ func (r TableRow) text(column int) string {
 	return strings.TrimSpace(r.Cells[column])
 }
 
+// first returns the first text of a row.
+func (r TableRow) first() string { return r.text(firstFilled(r.Cells)) }
+
 func (r TableRow) emphasis(column int) Emphasis {
 	if column >= len(r.Emphasis) {
 		return Emphasis{}
@@ -76,11 +79,6 @@ func (r TableRow) columns() []int {
 	return columns
 }
 
-// count returns how many cells of some columns match.
-func (r TableRow) count(columns []int, matches func(string) bool) int {
-	return countOf(columns, func(i int) bool { return matches(r.text(i)) })
-}
-
 // standsOutFrom reports whether most cells have more emphasis than those of another row. The first column is ignored,
 // because it is often bold throughout.
 func (r TableRow) standsOutFrom(other TableRow) bool {
@@ -97,20 +95,19 @@ func (r TableRow) standsOutFrom(other TableRow) bool {
 	return 2*stronger > shared
 }
 
-// isEmphasizedNames reports whether a row has several cells, all of them emphasized and none a number.
-func (r TableRow) isEmphasizedNames() bool {
+// isEmphasized reports whether each cell of a row is emphasized.
+func (r TableRow) isEmphasized() bool {
 	for i, cell := range r.Cells {
-		if HasText(cell) && (r.emphasis(i) == Emphasis{} || isNumeric(cell)) {
+		if HasText(cell) && r.emphasis(i) == (Emphasis{}) {
 			return false
 		}
 	}
-	return Filled(r.Cells) > 1
+	return true
 }
 
-// mayBeHighlighted reports whether an emphasized row may be a record like the one above it.
-func (r TableRow) mayBeHighlighted(above TableRow) bool {
-	isAlike := 3*r.count(above.columns(), HasText) >= 2*max(Filled(r.Cells), Filled(above.Cells))
-	return isAlike && above.count(above.columns(), endsInColon) == 0 && 2*countOf(r.Cells, isLabel) < Filled(r.Cells)
+// isEmphasizedNames reports whether a row has several cells, all of them emphasized and none a value or a field.
+func (r TableRow) isEmphasizedNames() bool {
+	return Filled(r.Cells) > 1 && r.isEmphasized() && !r.hasValue() && !r.isFields() && !r.hasInlineFields()
 }
 
 // labels reports whether a cell looks like the label of another, by its colon or its emphasis.
@@ -135,27 +132,36 @@ func (r TableRow) isFields() bool {
 	return n > 1 && (n%2 == 0 || r.labels(columns[n-1], columns[n-2]))
 }
 
-// hasField reports whether a row has a label, and a good part of its cells look like values beside that.
-func (r TableRow) hasField() bool {
-	columns := r.columns()
-	for k := 1; k < len(columns); k++ {
-		if label := columns[k-1]; r.labels(label, columns[k]) {
-			isValue := func(i int) bool {
-				return r.labels(label, i) && (endsInColon(r.text(label)) || !isLabel(r.text(i)))
-			}
-			return 3*countOf(columns, isValue) >= len(columns)
-		}
-	}
-	return false
+// hasInlineFields reports whether most cells have a label and a value, as in "Name: Ida | Room: 12".
+func (r TableRow) hasInlineFields() bool {
+	isField := func(cell string) bool { return strings.Contains(strings.TrimSpace(cell), ": ") }
+	return 2*countOf(r.Cells, isField) >= Filled(r.Cells)
 }
 
-// hasInnerLabel reports whether a short row has a label after its first cell, as a field beside an address has.
-func (r TableRow) hasInnerLabel() bool {
+// hasField reports whether a short row has a cell that labels its neighbor, as in "Checked by: | Ida". The first cell
+// may label numbers, as "Total:" does.
+func (r TableRow) hasField() bool {
 	const maxCells, maxLabelBytes = 6, 30
 
-	isLabel := func(cell string) bool { return len(cell) <= maxLabelBytes && endsInColon(strings.TrimSpace(cell)) }
-	return Filled(r.Cells) <= maxCells && slices.ContainsFunc(r.Cells[firstFilled(r.Cells)+1:], isLabel)
+	isLabel := func(i int) bool { return len(r.text(i)) <= maxLabelBytes && endsInColon(r.text(i)) }
+	columns := r.columns()
+	hasFirstField := isLabel(columns[0]) && !isNumeric(r.text(columns[1]))
+	return len(columns) <= maxCells && (hasFirstField || slices.ContainsFunc(columns[1:], isLabel))
 }
+
+// countsOnFrom reports whether both rows begin with a serial number, and this one with the same or the next.
+func (r TableRow) countsOnFrom(above TableRow) bool {
+	first := firstFilled(above.Cells)
+	number := func(r TableRow) int { return integerOrZero(strings.TrimRight(r.text(first), ".)")) }
+
+	step := number(r) - number(above)
+	return number(above) > 0 && (step == 0 || step == 1) && slices.ContainsFunc(above.Cells, func(cell string) bool {
+		return HasText(cell) && !isNumeric(cell)
+	})
+}
+
+// hasValue reports whether a row has a cell that can be no name of a column.
+func (r TableRow) hasValue() bool { return slices.ContainsFunc(r.Cells, isValue) }
 
 func endsInColon(cell string) bool {
 	return strings.HasSuffix(cell, ":") || strings.HasSuffix(cell, "：")

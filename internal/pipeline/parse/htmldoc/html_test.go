@@ -45,7 +45,7 @@ func TestHTMLTablesAreReadAsTheyAreMarked_K4(t *testing.T) {
 		`<tr><th colspan=2>Mill<tr><th>Stone<td>Granite<tr><th>Wheel<td>Oak`:                               "table Mill⏎Stone: Granite⏎Wheel: Oak",
 		`<tr><th>Grain<th>Sacks<tr><td><td><tr><td><td>`:                                                   "table Grain | Sacks",
 		`<tr><td><th>May<th>June<tr><th>Rye<td>1<td>2`:                                                     "table Rye; May: 1; June: 2",
-		`<tr><td><b>Grain</b><td><p><b>Use</b><tr><td>Rye<td>Bread`:                                        "table Grain: Rye; Use: Bread",
+		`<tr><td><b>Grain</b><td><p><b>Use</b><tr><td>Rye<td>Bread`:                                        "table Grain | Use⏎Rye | Bread",
 		`<tr><th>Grain<th>Steps<tr><td>Rye<td><ol><li>dry<li>grind</ol>`:                                   "table Grain: Rye; Steps: 1. dry 2. grind",
 		`<thead><tr><th>Grain<th>Sacks<tfoot><tr><td>All<td>3<tbody><tr><td>Rye<td>3<tr hidden><td>x<td>4`: "table Grain: Rye; Sacks: 3⏎Grain: All; Sacks: 3",
 		`<tr><td><img src=x><td>Dear miller<tr><td><td>The rye is in.`:                                     "p Dear miller\np The rye is in.",

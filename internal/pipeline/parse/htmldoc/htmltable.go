@@ -21,7 +21,7 @@ type htmlTable struct {
 	caption  string
 	rows     [][]string
 	emphasis [][]core.Emphasis
-	heads    int  // number of rows that are marked or styled as the header, or core.RowHeaders
+	heads    int  // number of rows that are marked as the header, or core.RowHeaders
 	aligned  bool // it only aligns a form or an email, so header detection is skipped
 }
 
@@ -33,7 +33,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 	}
 	var g core.Grid
 	var group *html.Node
-	columns, keys, pairs, bold := 0, 0, 0, 0
+	columns, keys, pairs := 0, 0, 0
 	for tr := range rowsOfTable(table) {
 		if tr.Parent != group {
 			group, g.Below = tr.Parent, nil // a row span ends with its thead, tbody or tfoot
@@ -43,9 +43,6 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 		n := core.Filled(g.Rows[at])
 		if (marks.head || n == 0 && t.heads == 0) && t.heads == at {
 			t.heads++
-		}
-		if marks.bold && bold == at {
-			bold++
 		}
 		if columns = max(columns, n-marks.icons); n > 1 {
 			pairs++
@@ -57,9 +54,6 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 	t.rows, t.caption = g.Rows, caption(table)
 	if t.heads > 0 && core.Filled(t.rows[t.heads-1]) <= 1 && (keys == pairs || core.Filled(t.rows[t.heads-1]) == 0) {
 		t.heads = 0 // a title at most
-	}
-	if t.heads == 0 && bold <= 2 && bold < len(t.rows) {
-		t.heads = bold
 	}
 	if t.heads == 0 && keys > 0 && keys == pairs {
 		t.heads = core.RowHeaders
@@ -76,11 +70,7 @@ func addTable(b *core.Builder, t htmlTable) error {
 	if !t.aligned || t.heads != 0 {
 		return b.LaidOutTable(core.TableRows(t.rows, t.emphasis), t.heads)
 	}
-	text := core.TableText{Used: core.UsedColumns(t.rows)}
-	if err := text.WithHeader(b.Job.Limits, core.TableRows(t.rows, nil), 0, 0); err != nil {
-		return err
-	}
-	return b.AddTableText(&text)
+	return b.PlainTable(t.rows)
 }
 
 func isPresentation(table *html.Node) bool {
@@ -180,7 +170,6 @@ func hasElements(n *html.Node, minCount int, kinds ...atom.Atom) bool {
 // htmlRowMarks describes how a row's cells are marked up and styled.
 type htmlRowMarks struct {
 	head bool // the cells are column headers
-	bold bool // all cells are bold
 	key  bool // the first cell is a row header
 
 	icons int // cells with only an icon, which do not count as a data column
@@ -190,7 +179,7 @@ type htmlRowMarks struct {
 
 // tableRow reads the cells of a row.
 func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
-	cells, heads, bold, icons, first, boldRow := 0, 0, 0, 0, false, isBoldElement(tr)
+	cells, heads, icons, first, boldRow := 0, 0, 0, false, isBoldElement(tr)
 	var emphasis []core.Emphasis
 	for c := range tr.ChildNodes() {
 		if c.DataAtom != atom.Th && c.DataAtom != atom.Td || isDropped(c) {
@@ -214,15 +203,11 @@ func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 		if isHead && attribute(c, "scope") != "row" {
 			heads++
 		}
-		if shown {
-			bold++
-		}
 	}
 	g.EndRow()
 	head := cells > 0 && (heads == cells || tr.Parent.DataAtom == atom.Thead)
 	return htmlRowMarks{
 		head:     head,
-		bold:     cells > 0 && bold == cells && !first,
 		key:      first && !head,
 		icons:    icons,
 		emphasis: emphasis,

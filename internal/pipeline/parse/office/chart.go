@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -140,36 +139,25 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 
 // chartTable writes series that have the same categories, a line for each category.
 func chartTable(b *core.Builder, series []chartSeries) error {
-	rows := map[int][]string{}
+	rows := map[int][]core.Pair{}
 	for at, category := range series[0].categories {
-		if category != "" {
-			rows[at] = []string{category}
-		}
+		rows[at] = []core.Pair{{Value: category}}
 	}
-	size := 0
-	for _, s := range series {
+
+	for i, s := range series {
 		if len(s.values) == 0 {
-			rows[-1] = append(rows[-1], s.name)
+			rows[-1] = append(rows[-1], core.Pair{Value: s.name, Column: i + 1})
 		}
 		for at, value := range s.values {
-			if value == "" {
-				continue
-			}
-			if s.name != "" {
-				value = s.name + ": " + value
-			}
-			size += len(value)
-			if size > b.Job.Limits.TextBytes {
-				return core.TextTooLarge(b.Job.Limits)
-			}
-			rows[at] = append(rows[at], value)
+			rows[at] = append(rows[at], core.Pair{Name: s.name, Value: value, Column: i + 1})
 		}
 	}
-	var lines []string
+
+	var records [][]core.Pair
 	for _, at := range slices.Sorted(maps.Keys(rows)) {
-		lines = append(lines, strings.Join(rows[at], "; "))
+		records = append(records, rows[at])
 	}
-	return b.Add(pipeline.BlockTable, 0, strings.Join(lines, "\n"))
+	return b.Records(records)
 }
 
 // chartValue formats a number as a spreadsheet would. Text is returned unchanged.

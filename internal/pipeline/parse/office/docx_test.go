@@ -287,9 +287,9 @@ func docxGrid(rows ...string) string {
 func TestDOCXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 	for table, want := range map[string]string{
 		docxGrid("Item|Small|Medium|Large",
-			"Tea|>2 euros|3 euros"): "table Item: Tea; Small: 2 euros; Medium: 2 euros; Large: 3 euros",
+			"Tea|>2 euros|3 euros"): "table Item | Small | Medium | Large⏎Tea | 2 euros | 2 euros | 3 euros",
 		docxGrid("*Who|*Day|*Task", "Ann||sweep", "^|Monday|", "-Friday|cook"): "table Who: Ann; Task: sweep⏎Who: Ann; Day: Monday⏎Day: Friday; Task: cook",
-		docxGrid("*Owner|Name", "*Place|Hill", "*Kind|Wind", "Note|none"):      "table Owner: Name⏎Place: Hill⏎Kind: Wind⏎Note: none",
+		docxGrid("*Owner|Name", "*Place|Hill", "*Kind|Wind", "Note|none"):      "table Owner | Name⏎Place | Hill⏎Kind | Wind⏎Note | none",
 		docxGrid("Visitor|Host|Signature", "||", "||"):                         "table Visitor | Host | Signature",
 		"<w:tbl><w:tr><w:tc>" + parsetest.Para("Heading2", "Mind") + parsetest.Para("",
 			"the step") + "</w:tc></w:tr></w:tbl>": "h2 Mind\np the step",

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
+func TestOnlyACertainHeaderNamesValues_K9(t *testing.T) {
 	// Slashes separate the rows of a [docxGrid].
 	for name, c := range map[string]struct{ rows, want string }{
 		"a form with bold labels": {
@@ -24,22 +24,52 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 			"Name|Ida Berg|Team|Buying/Position|Clerk|Room|Lake",
 			"Name | Ida Berg | Team | Buying/Position | Clerk | Room | Lake",
 		},
-		"a list with a bold header": {
+		"bold type alone": {
 			"*Miller|*Shift|*Stone|*Grain/Ida|Early|Granite|Rye",
-			"Miller: Ida; Shift: Early; Stone: Granite; Grain: Rye",
+			"Miller | Shift | Stone | Grain/Ida | Early | Granite | Rye",
 		},
-		"a list whose first column is bold too": {
-			"*Miller|*Shift/*Ida|Early/*Bo|Late",
-			"Miller: Ida; Shift: Early/Miller: Bo; Shift: Late",
+		"terms with a bold first row": {
+			"*Landlord|*Alder Estates/Tenant|Birch Bakery/Rent|1,900 euros/Notice|six months",
+			"Landlord | Alder Estates/Tenant | Birch Bakery/Rent | 1,900 euros/Notice | six months",
+		},
+		"terms whose other values are amounts": {
+			"*Landlord|*Alder Estates/Rent|1,900/Deposit|5,700/Fee|80",
+			"Landlord | Alder Estates/Rent | 1,900/Deposit | 5,700/Fee | 80",
+		},
+		"fields side by side above numbers": {
+			"*Project|*Windmill|*Sponsor|*Ida/Budget|400|Days|20/Spent|120|Left|8",
+			"Project | Windmill | Sponsor | Ida/Budget | 400 | Days | 20/Spent | 120 | Left | 8",
+		},
+		"a template": {
+			"*Costs|*[Sum of costs]|*[Cost details]/Benefits|[Sum of benefits]|[Benefit details]",
+			"Costs | [Sum of costs] | [Cost details]/Benefits | [Sum of benefits] | [Benefit details]",
+		},
+		"a common name above numbers": {
+			"Grain|Price/Rye|9/Oats|7",
+			"Grain: Rye; Price: 9/Grain: Oats; Price: 7",
+		},
+		"a sparse matrix": {
+			"Miller|Rye|Oats|Spelt|Emmer|Barley|Maize/Ida|x||||x|/Bo|||x|||",
+			"Miller: Ida; Rye: x; Barley: x/Miller: Bo; Spelt: x/Oats | Emmer | Maize",
+		},
+		"fields above a list": {
+			"*Site: North Mill|*Builder: Alder|*Inspector: Ida/*Item|*Status|*Note/Roof|Done|none/Lift|Open|Leaks",
+			"Site: North Mill | Builder: Alder | Inspector: Ida/Item: Roof; Status: Done; Note: none/" +
+				"Item: Lift; Status: Open; Note: Leaks",
+		},
+		"sums in a currency with letters": {
+			"Article|Qty|Price|Total/Lamp|9|Rp3,500|Rp31,500/Desk|1|Rp9,000|Rp9,000/Mat|1|Rp100|Rp100/||Shipping|Rp2,500",
+			"Article: Lamp; Qty: 9; Price: Rp3,500; Total: Rp31,500/Article: Desk; Qty: 1; Price: Rp9,000; Total: Rp9,000/" +
+				"Article: Mat; Qty: 1; Price: Rp100; Total: Rp100/Shipping | Rp2,500",
 		},
 		"a list without formatting": {
 			"Name|Team|Position|Room/Ida|Buying|Clerk|Lake",
 			"Name: Ida; Team: Buying; Position: Clerk; Room: Lake",
 		},
 		"signatures below a list": {
-			"*Grain|*Bin|*Sacks|*Farm/Rye|North|4|Hillside/Oats|South|6|Brook/Checked:|Ida|Approved:|Bo",
-			"Grain: Rye; Bin: North; Sacks: 4; Farm: Hillside/Grain: Oats; Bin: South; Sacks: 6; Farm: Brook/" +
-				"Checked: | Ida | Approved: | Bo",
+			"*Grain|*Bin|*Count|*Farm/Rye|North|4|Hillside/Oats|South|6|Brook/Bran|Loft|1|Dam/Checked:|Ida|Approved:|Bo",
+			"Grain: Rye; Bin: North; Count: 4; Farm: Hillside/Grain: Oats; Bin: South; Count: 6; Farm: Brook/" +
+				"Grain: Bran; Bin: Loft; Count: 1; Farm: Dam/Checked: | Ida | Approved: | Bo",
 		},
 		"a field beside an address": {
 			"*Meadow Mills|*Order|*Copy/Mill Lane|Sent:|Monday/Oslo|Due:|Friday",
@@ -51,7 +81,7 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 		},
 		"a second header": {
 			"*Grain|*Bin/Rye|North wing/Oats|South wing/*Name|*Role/Ida|Miller",
-			"Grain: Rye; Bin: North wing/Grain: Oats; Bin: South wing/Name: Ida; Role: Miller",
+			"Grain | Bin/Rye | North wing/Oats | South wing//Name: Ida; Role: Miller",
 		},
 		"a bold record without a header": {
 			"Rye|North wing/*Oats|*Loft/Bran|South wing",
@@ -63,19 +93,19 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 		},
 		"further names for some columns": {
 			"*Bin|*Grain|*May|*June/All|All|9|8/*Code|*Name||/N|Rye|4|5",
-			"Bin: All; Grain: All; May: 9; June: 8/Bin: Code; Grain: Name/Bin: N; Grain: Rye; May: 4; June: 5",
+			"Bin: All; Grain: All; May: 9; June: 8/Code | Name/Bin: N; Grain: Rye; May: 4; June: 5",
 		},
 		"a form whose first value is bold too": {
 			"*Project title|*Windmill/*Sponsor:|Ida/*Millwright:|Bo",
 			"Project title | Windmill/Sponsor: | Ida/Millwright: | Bo",
 		},
 		"a remark below serial numbers": {
-			"*Lot|*Grain|*Bin/1|Rye|North/2||/Keep them dry||",
-			"Lot: 1; Grain: Rye; Bin: North/Lot: 2/Keep them dry",
+			"*Lot|*Grain|*Place/1|Rye|North/2||/Keep them dry||",
+			"Lot: 1; Grain: Rye; Place: North/Lot: 2/Keep them dry",
 		},
 		"a bold record": {
-			"*Grain|*Bin/Rye|North wing/*Oats|*Loft/Bran|South wing",
-			"Grain: Rye; Bin: North wing/Grain: Oats; Bin: Loft/Grain: Bran; Bin: South wing",
+			"*Item|*Place/Rye|North wing/*Oats|*Loft/Bran|South wing",
+			"Item: Rye; Place: North wing/Item: Oats; Place: Loft/Item: Bran; Place: South wing",
 		},
 	} {
 		doc := parsetest.MustParse(t, "a.docx", "", docxWith(t, docxGrid(strings.Split(c.rows, "/")...)))
@@ -85,7 +115,7 @@ func TestAHeaderNamesValuesOnlyOnEvidence_K9(t *testing.T) {
 	}
 }
 
-func TestOddRowsEndAShortListButNotALongOne_K4(t *testing.T) {
+func TestOddRowsMakeAShortListPlainButNotALongOne_K4(t *testing.T) {
 	for records, want := range map[int]string{2: "Bran | Shed | 9", 8: "Grain: Bran; Bin: Shed; Sacks: 9"} {
 		rows := "*Grain|*Bin|*Sacks/" + strings.Repeat("Rye|North wing|4/", records) +
 			strings.Repeat("|Checked:|Ida/", 4) + "Bran|Shed|9"

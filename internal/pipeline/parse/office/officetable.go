@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// boldCount counts the bold and the plain runs of text, which is evidence for a table's header.
+// boldCount counts the bold and the plain runs of text, which shows the emphasis of a cell.
 type boldCount struct{ bold, plain int }
 
 func (s *boldCount) count(text string, bold bool) {
@@ -38,7 +38,7 @@ type officeCell struct {
 	shaded       bool
 }
 
-// officeTable lays out a table, and detects its header from markup and bold text.
+// officeTable lays out a table, and collects the marks and the emphasis of its cells.
 type officeTable struct {
 	core.Grid
 	heads  int      // leading rows that the file marks as a header
@@ -54,14 +54,6 @@ type officeTable struct {
 	cells int                // cells with their own text in the current row
 	wide  bool               // some row has text beyond its first cell
 	frame []*pipeline.Parsed // content of the cells, as long as the table has one column
-
-	lead, rest boldCount // of the current row: its first cell, and the others
-	seen       int       // number of rows with several cells
-	topRow     int       // index of the first such row
-	top        boldCount // the cells of topRow, except its first (corner)
-	corner     boldCount
-	body       boldCount // the rows below topRow, except their first cells
-	keys       int       // number of those rows with bold text in the first cell
 }
 
 // officeCellCost is the number of bytes that a cell or row counts against the text limit, so that empty ones
@@ -81,14 +73,6 @@ func (t *officeTable) add(c officeCell) {
 
 	emphasis := core.Emphasis{Bold: c.emphasis.allBold(), Shaded: c.shaded}
 	t.rowEmphasis = core.WithEmphasis(t.rowEmphasis, len(t.Row), emphasis)
-	if c.shaded {
-		c.emphasis = boldCount{bold: c.emphasis.bold + c.emphasis.plain}
-	}
-	if len(t.Row) == 0 {
-		t.lead = c.emphasis
-	} else {
-		t.rest.add(c.emphasis)
-	}
 	t.Cell(text, max(c.across, 1), c.down)
 }
 
@@ -115,32 +99,7 @@ func (t *officeTable) finishRow(header bool) {
 	case header && t.heads == last:
 		t.heads++
 	}
-	if t.cells > 1 {
-		t.seen++
-		if t.seen == 1 {
-			t.topRow, t.corner, t.top = last, t.lead, t.rest
-		} else {
-			t.keys += min(t.lead.bold, 1)
-			t.body.add(t.rest)
-		}
-	}
-	t.cells, t.lead, t.rest = 0, boldCount{}, boldCount{}
-}
-
-// header returns the number of header rows, as [core.Builder.Table] expects it.
-func (t *officeTable) header() int {
-	if t.heads > 0 || t.seen < 2 {
-		return t.heads
-	}
-	stressed := t.top.allBold() && t.corner.plain == 0 && 2*t.body.bold < max(t.body.plain, 1)
-	switch {
-	case !stressed && !t.styled && t.corner.allBold() && 2*t.keys >= t.seen && t.top.bold == 0 && len(core.UsedColumns(t.Rows)) == 2:
-		return core.RowHeaders
-	case slices.Contains(t.Rows[t.topRow], core.Spanned): // the header may continue in the next row
-	case stressed, t.styled && t.topRow == 0:
-		return t.topRow + 1
-	}
-	return 0
+	t.cells = 0
 }
 
 // addTo adds the table to b. A table with one column is only a frame, so its content keeps its headings and
@@ -148,7 +107,7 @@ func (t *officeTable) header() int {
 func (t *officeTable) addTo(b *core.Builder) error {
 	if t.wide {
 		defer b.LinkTable(b.Text.Len(), t.linkedRows)
-		return b.LaidOutTable(core.TableRows(t.Rows, t.emphasis), t.header())
+		return b.LaidOutTable(t.formattedRows(), t.heads)
 	}
 	for _, cell := range t.frame {
 		if err := b.Include(cell, 0); err != nil {
@@ -156,4 +115,14 @@ func (t *officeTable) addTo(b *core.Builder) error {
 		}
 	}
 	return nil
+}
+
+// formattedRows returns the rows with their emphasis. A style that highlights the first row is no more than that,
+// because new tables have it by default.
+func (t *officeTable) formattedRows() []core.TableRow {
+	rows := core.TableRows(t.Rows, t.emphasis)
+	if t.styled {
+		rows[0].Emphasis = slices.Repeat([]core.Emphasis{{Bold: true, Shaded: true}}, len(rows[0].Cells))
+	}
+	return rows
 }

@@ -115,7 +115,7 @@ func TestPPTXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 				`</a:tr><a:tr>`+cell(`rowSpan="2"`, "Ann")+cell(`gridSpan="2"`, "desk")+cell(`hMerge="1"`, "")+
 				`</a:tr><a:tr>`+cell(`vMerge="1"`, "")+cell("", "")+cell("", "gate")+`</a:tr></a:tbl>`),
 		),
-		"table@1 Who: Ann; Early: desk; Late: desk⏎Who: Ann; Late: gate",
+		"table@1 Who | Early | Late⏎Ann | desk | desk⏎Ann | | gate",
 	)
 }
 

@@ -48,7 +48,7 @@ func rtfCases() map[string][2]string {
 			"table Kind: rye; Tons: 4⏎Kind: rye; Bin: B | 2; Tons: 5⏎Kind: all; Bin: all; Tons: 9\np End"},
 		"bold header": {
 			`\intbl{\b rye\cell oats\cell}\row\intbl dry\cell wet\cell\row`,
-			"table rye: dry; oats: wet",
+			"table rye | oats⏎dry | wet",
 		},
 		"frame":          {`\intbl\s1 Mill\par\pard\intbl Text\cell\row`, "h1 Mill\np Text"},
 		"binary":         {`a{\pict\bin4 }}{\}b\par`, "p ab"},

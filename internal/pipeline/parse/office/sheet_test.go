@@ -96,7 +96,7 @@ func TestAStrictXLSXGivesCellsCommentsAndBoxes_K4(t *testing.T) {
 	p := parsetest.MustParse(t, "a.xlsx", "", strictXLSX(t, strictSheet))
 	parsetest.WantOutline(t, p, `
 h1@1 Stock
-table@1 Item: Rye, dark; From: 2024-02-01; To: 2024-03-01⏎Item: Rye, dark; From: sold; To: sold
+table@1 Item | From | To⏎Rye, dark | 2024-02-01 | 2024-03-01⏎Rye, dark | sold | sold
 p@1 Comment on B3 (Mill): Ask first.
 p@1 Keep it dry.`)
 	if got := strings.Join(p.Warnings, "\n"); !strings.Contains(got,

@@ -250,6 +250,7 @@ func (r *texReader) tabular(env, rest string) string {
 	}
 
 	var rows [][]string
+	var isRuled []bool // whether a rule is above each row
 	rowSpans := make(texRowSpans)
 	for row := range strings.SplitSeq(strings.NewReplacer(`\tabularnewline`, `\\`, `\\`, `\\`, `\&`, "\x00").Replace(text), `\\`) {
 		var cells []string
@@ -259,13 +260,20 @@ func (r *texReader) tabular(env, rest string) string {
 			cells = append(cells, slices.Repeat([]string{core.Spanned}, span-1)...)
 		}
 		rows = append(rows, cells)
+		isRuled = append(isRuled, strings.Contains(row, `\hline`) || strings.Contains(row, `\midrule`))
 
 		// In the first row, \multirow only centers a column's name beside those that take two lines.
 		if len(rows) == 1 {
 			clear(rowSpans)
 		}
 	}
-	r.table(rows, 0)
+
+	// As in Org, a rule below the first row marks a header, unless all rows have one.
+	heads := 0
+	if len(rows) > 2 && isRuled[1] && !isRuled[2] {
+		heads = 1
+	}
+	r.table(rows, heads)
 	return after
 }
 

@@ -16,7 +16,7 @@ const (
 	word     = 2
 	slides   = 2
 	sheets   = 2
-	csv      = 1
+	csv      = 2
 	html     = 2
 	markup   = 2 // Org, reStructuredText, AsciiDoc, TeX and notebooks
 	markdown = 0

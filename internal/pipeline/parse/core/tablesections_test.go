@@ -10,11 +10,11 @@ import (
 func TestABoldRowAfterAGapStartsATableOnlyIfItNamesColumns_K9(t *testing.T) {
 	limits := core.Limits{TextBytes: 1 << 20}
 	for bold, want := range map[string]string{
-		"*Cy Fox|Foreman|Bath":   "Name: Ed Kim; Role: Cook; Office: Derby",
-		"*Guest|Trade|Home city": "Guest: Ed Kim; Trade: Cook; Home city: Derby",
+		"*Cy Fox|Foreman|Bath":   "Name: Ed Kim; Role: Cook; Location: Derby",
+		"*Guest|Team|Home city": "Guest: Ed Kim; Team: Cook; Home city: Derby",
 	} {
 		var table core.TableText
-		lines := "*Name|Role|Office/Ann Ash|Clerk|Leeds/Bo Cole|Driver|York//" + bold + "/Di Lee|Nurse|Hull/Ed Kim|Cook|Derby/"
+		lines := "*Name|Role|Location/Ann Ash|Clerk|Leeds/Bo Cole|Driver|York//" + bold + "/Di Lee|Nurse|Hull/Ed Kim|Cook|Derby/"
 		for line := range strings.SplitSeq(lines, "/") {
 			line, isBold := strings.CutPrefix(line, "*")
 			row := core.TableRow{Cells: strings.Split(line, "|")}

@@ -1,0 +1,108 @@
+package parse
+
+import (
+	"bytes"
+	"encoding/csv"
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/markdown"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
+)
+
+// storedChunks returns small chunks with their layouts, and the text that a reader assembles from them.
+func storedChunks(t *testing.T, p *pipeline.Parsed) (chunks []pipeline.Chunk, text string) {
+	chunks, err := chunk.Split(p, chunk.Options{TargetWords: 30, MaxWords: 40, MaxBlockWords: 50})
+	if err != nil {
+		t.Fatal(err)
+	}
+	markdown.SetLayouts(p.Blocks, chunks)
+	markdown.SetCells(p.Blocks, chunks)
+
+	for _, c := range chunks {
+		text += strings.Repeat("\n", max(0, c.Start-len(text)))
+		text += p.Text[len(text):c.End]
+	}
+	return chunks, text
+}
+
+// markdownRows returns the cells of a Markdown table, without its rule.
+func markdownRows(table string) (rows [][]string) {
+	for line := range strings.Lines(table) {
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "| ") && !strings.HasPrefix(line, "| --- |") {
+			rows = append(rows, strings.Split(line[2:len(line)-2], " | "))
+		}
+	}
+	return rows
+}
+
+func TestMarkdownHasTheColumnsOfTheFileWhateverItsCellsSay_K4(t *testing.T) {
+	words := rapid.SampledFrom([]string{"rye", "Owner: Bo", "Cause: cable;", "Fix: new.", ";", ":", "7", "für", "Notes:"})
+	cell := rapid.Map(rapid.SliceOfN(words, 0, 14), func(words []string) string { return strings.Join(words, " ") })
+	names := []string{"Ticket", "Owner", "Cause: first; Fix: then", "Notes", "Due"}
+
+	rapid.Check(t, func(rt *rapid.T) {
+		want := [][]string{names}
+		for i := range rapid.IntRange(1, 12).Draw(rt, "rows") {
+			row := rapid.SliceOfN(cell, 3, 3).Draw(rt, "row")
+			want = append(want, slices.Concat([]string{fmt.Sprint("T-", i)}, row, []string{fmt.Sprint(100 + i)}))
+		}
+
+		list := bytes.NewBufferString("sep=,\n")
+		_ = csv.NewWriter(list).WriteAll(want)
+
+		page := "<table><tr><th>" + strings.Join(names, "<th>")
+		for _, row := range want[1:] {
+			page += "<tr><td>" + strings.ReplaceAll(html.EscapeString(strings.Join(row, "\t")), "\t", "<td>")
+		}
+
+		for name, data := range map[string][]byte{"a.csv": list.Bytes(), "a.html": []byte(page)} {
+			p := parsetest.MustParse(t, name, "", data)
+			chunks, text := storedChunks(t, p)
+			got := markdown.Render(markdown.Part{MediaType: p.MediaType, Text: text, Chunks: chunks})
+
+			if rows := markdownRows(got); !slices.EqualFunc(rows, want, slices.Equal) {
+				rt.Fatalf("%s:\n%s\nbecomes\n%s", name, p.Text, got)
+			}
+		}
+	})
+}
+
+func TestEachPartOfAPlainTableHasItsHeader_K4(t *testing.T) {
+	page := "<table><tr><td><b>Grain</b><td><b>Crumb</b><td><b>Taste</b>"
+	for c := 'A'; c <= 'Z'; c++ {
+		page += fmt.Sprintf("<tr><td>Rye %c<td>Cause: %[1]c; Fix: %[1]c<td>Sour %[1]c", c)
+	}
+	p := parsetest.MustParse(t, "a.html", "", []byte(page))
+
+	chunks, text := storedChunks(t, p)
+	if len(chunks) < 3 {
+		t.Fatalf("%d chunks", len(chunks))
+	}
+	for i, c := range chunks {
+		got := markdown.Render(markdown.Part{Text: text[c.Start:c.End], Offset: c.Start, Chunks: chunks[i : i+1]})
+		rows := markdownRows(got)
+		if !strings.HasPrefix(c.Text, "Grain | Crumb | Taste\nRye") || strings.Join(rows[0], ",") != "Grain,Crumb,Taste" ||
+			!strings.HasPrefix(rows[1][1], "Cause: ") || len(rows[1]) != 3 {
+			t.Errorf("the chunk %q becomes\n%s", c.Text, got)
+		}
+	}
+}
+
+func TestALongPlainRowWithoutAFirstCellKeepsItsColumns_K4(t *testing.T) {
+	long := func(word string) string { return strings.Repeat(word+" ", 25) }
+	page := "<table><tr><td>Grain<td>Crumb<td>Taste<tr><td>Rye<td>dark<td>sour<tr><td><td>" + long("pale") + "<td>" + long("mild")
+
+	chunks, _ := storedChunks(t, parsetest.MustParse(t, "a.html", "", []byte(page)))
+	last := chunks[len(chunks)-1].Text
+	if header, _, _ := strings.Cut(last, "\n"); header != "Grain | Taste |" || strings.Contains(last, "pale") {
+		t.Errorf("the last chunk is %q", last)
+	}
+}
