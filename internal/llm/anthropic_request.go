@@ -63,11 +63,13 @@ func encodeMessages(c Config, v variant, req Request) any {
 	}
 
 	// An effort does not switch thinking on: that stays the model's default.
-	switch effort := req.effort(c); effort {
-	case "":
-	case "none":
+	switch effort := req.effort(c); {
+	case effort == "":
+	case effort == "none" && req.thinkingOff == offDisabled:
 		out.Thinking = map[string]string{"type": "disabled"}
-	case "minimal":
+	case effort == "none" && req.thinkingOff == offBetweenTools:
+		out.Thinking = map[string]string{"type": "between_tools"}
+	case effort == "none", effort == "minimal":
 		out.OutputConfig = map[string]string{"effort": "low"}
 	default:
 		out.OutputConfig = map[string]string{"effort": effort}

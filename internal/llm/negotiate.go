@@ -170,6 +170,9 @@ func (c *Client) explainRejection(from *api, status *service.StatusError) error 
 			"takes this request only in the Responses API. Serve that API at %s.url, or set %[1]s.reasoning_effort to none.",
 			c.service.Settings,
 		)
+	case strings.Contains(status.Message, "anthropic-workspace-id"):
+		return c.service.Error("REJECTED", status,
+			"needs an API key that belongs to one workspace. In Anthropic's console, create a key with that scope.")
 	case c.Config.Temperature != nil && status.Param == "temperature":
 		return c.service.Error("REJECTED", status, "rejected the temperature. Change or remove answers.temperature.")
 	case c.Config.ReasoningEffort != "" && strings.HasPrefix(status.Param, "reasoning"):

@@ -122,12 +122,22 @@ var thinkLevels = map[string]any{
 	"max":     "max",
 }
 
+// thinkLevel returns the option think. Most of Ollama's models know only on and off, and think fully at "low", so an
+// auxiliary call switches thinking off. gpt-oss knows only levels.
+func thinkLevel(c Config, req Request) any {
+	isAuxiliary := req.lowEffort || req.Auxiliary && (c.ReasoningEffort == "low" || c.ReasoningEffort == "minimal")
+	if isAuxiliary && !strings.Contains(strings.ToLower(c.Model), "gpt-oss") {
+		return false
+	}
+	return thinkLevels[req.effort(c)]
+}
+
 func encodeOllama(c Config, v variant, req Request) any {
 	out := ollamaRequest{
 		Model:  c.Model,
 		Tools:  req.toolDefinitions(),
 		Stream: v.stream,
-		Think:  thinkLevels[req.effort(c)],
+		Think:  thinkLevel(c, req),
 		Options: map[string]any{
 			"num_ctx":     req.window,
 			"num_predict": req.maxTokens,

@@ -16,7 +16,18 @@ type tuning struct {
 	maxTokens    int
 	lowEffort    bool
 	cacheControl bool // overrides whether the service caches the prompt
+	thinkingOff  thinkingOff
 }
+
+// thinkingOff is a way to send the effort "none" to Anthropic. Each of its models takes another, so they are tried in
+// this order.
+type thinkingOff uint8
+
+const (
+	offDisabled     thinkingOff = iota
+	offBetweenTools             // Sonnet 5.5
+	offLowEffort                // the least for a model that always thinks, such as Opus 5.5
+)
 
 // refusedTuning is what a service has rejected.
 type refusedTuning struct {
@@ -24,6 +35,7 @@ type refusedTuning struct {
 	windowBelow  int // the context window has fewer tokens; 0: unknown
 	lowEffort    bool
 	cacheControl bool
+	thinkingOff  thinkingOff // the first that was not rejected
 	expires      time.Time
 }
 
@@ -42,6 +54,7 @@ func (c *Client) tuneAndSend(ctx context.Context, req Request, r *reader) (outco
 		maxTokens:    req.MaxTokens,
 		lowEffort:    req.Auxiliary && c.canThinkLess() && !refused.lowEffort,
 		cacheControl: c.needsCacheControl(req) && !refused.cacheControl,
+		thinkingOff:  refused.thinkingOff,
 	}
 	if refused.tokensAbove > 0 {
 		req.maxTokens = min(req.maxTokens, max(refused.tokensAbove, c.Config.MaxTokens))
@@ -70,6 +83,7 @@ func (c *Client) tuneAndSend(ctx context.Context, req Request, r *reader) (outco
 
 		refused.lowEffort = refused.lowEffort || next.lowEffort != req.lowEffort
 		refused.cacheControl = refused.cacheControl || next.cacheControl != req.cacheControl
+		refused.thinkingOff = next.thinkingOff
 		if status.ContextOverflow {
 			refused.noteOverflow(req)
 		} else if next.maxTokens < req.maxTokens {
@@ -114,10 +128,12 @@ func (c *Client) reduceTuning(req Request, status *service.StatusError) tuning {
 		t.cacheControl = false
 	case t.lowEffort && blamesEffort:
 		t.lowEffort = false
+	case c.Config.Provider == Anthropic && c.Config.ReasoningEffort == "none" && blamesEffort:
+		t.thinkingOff = min(t.thinkingOff+1, offLowEffort)
 	case t.maxTokens > c.minTokens(req) && blamesLimit:
 		t.maxTokens = max(t.maxTokens/2, c.minTokens(req))
 	case !status.ContextOverflow && status.Param == "":
-		t = tuning{maxTokens: min(t.maxTokens, c.Config.MaxTokens)}
+		t = tuning{maxTokens: min(t.maxTokens, c.Config.MaxTokens), thinkingOff: t.thinkingOff}
 	}
 	return t
 }

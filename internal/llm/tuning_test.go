@@ -139,3 +139,22 @@ func TestL3_ThinkingDoesNotEnlargeOllamasWindow(t *testing.T) {
 		t.Errorf("sent %s", sent)
 	}
 }
+
+func TestL6_AnAuxiliaryCallToOllamaDoesNotThink(t *testing.T) {
+	auxiliary := Request{Auxiliary: true, tuning: tuning{lowEffort: true}}
+	for _, c := range []struct {
+		config Config
+		req    Request
+		want   any
+	}{
+		{Config{Model: "qwen3:8b"}, auxiliary, false},
+		{Config{Model: "qwen3:8b", ReasoningEffort: "low"}, Request{Auxiliary: true}, false},
+		{Config{Model: "gpt-oss:20b"}, auxiliary, "low"},
+		{Config{Model: "qwen3:8b", ReasoningEffort: "low"}, Request{}, "low"},
+		{Config{Model: "llama3.2"}, Request{Auxiliary: true}, nil},
+	} {
+		if got := encodeOllama(c.config, variant{}, c.req).(ollamaRequest).Think; got != c.want {
+			t.Errorf("%s with the effort %q: think is %v, want %v", c.config.Model, c.config.ReasoningEffort, got, c.want)
+		}
+	}
+}

@@ -84,6 +84,7 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 		Code    any `json:"code"` // a number on some servers
 		Message any `json:"message"`
 		Param   any `json:"param"`
+		Details any `json:"details"`
 	}
 	var answer struct {
 		Error  json.RawMessage `json:"error"`  // a string on some servers
@@ -101,13 +102,13 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 		Code:     status,
 		TooLarge: status == http.StatusTooManyRequests && strings.Contains(message, "Request too large"),
 	}
-	for _, token := range []any{inner.Type, inner.Code, answer.Type, answer.Code} {
+	details, _ := inner.Details.(map[string]any) // Anthropic has its code there
+	for _, token := range []any{inner.Type, inner.Code, details["error_code"], answer.Type, answer.Code} {
 		if text, ok := token.(string); ok && text != "error" && errorToken.MatchString(text) && !key.isIn(text) {
 			out.Detail += " " + text
 		}
 	}
-	out.NoCredit = status == http.StatusPaymentRequired || strings.Contains(out.Detail, "insufficient_quota") ||
-		strings.Contains(message, "credit balance")
+	out.NoCredit = status == http.StatusPaymentRequired || noCredit.MatchString(out.Detail+" "+message)
 	out.BadKey = status == http.StatusUnauthorized || status == http.StatusForbidden || strings.Contains(message,
 		"API key not valid")
 
@@ -131,6 +132,9 @@ func readStatusError(status int, body io.Reader, key Secret) *StatusError {
 
 // Most LLM services give these causes only in the message of an error.
 var (
+	// noCredit also matches Anthropic's spending limits: that of the tier is a 429, and the customer's own a 400.
+	noCredit = lazyregexp.New(`insufficient_quota|credit balance|enforced_spend_limit_reached|API usage limits`)
+
 	contextOverflow = lazyregexp.New(`(?i)` + strings.Join([]string{
 		`context_length_exceeded|exceed_context_size`, // the codes of OpenAI and llama.cpp
 		`ContextWindowExceeded`,                       // LiteLLM
