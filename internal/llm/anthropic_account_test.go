@@ -37,7 +37,16 @@ func TestL6_ThinkingIsSwitchedOffAsFarAsTheModelAllows(t *testing.T) {
 					reply(w, r, q)
 					return
 				}
-				anthropicError(http.StatusBadRequest, "invalid_request_error", "This model lacks that thinking.type.", "")(w, r, q)
+				anthropicError(
+					http.StatusBadRequest,
+					"invalid_request_error",
+					"This model lacks that thinking.type.",
+					"",
+				)(
+					w,
+					r,
+					q,
+				)
 			})
 
 		mustComplete(t, client, Request{Messages: NewMessages("Be brief.", "When?")})

@@ -154,7 +154,13 @@ func TestL6_AnAuxiliaryCallToOllamaDoesNotThink(t *testing.T) {
 		{Config{Model: "llama3.2"}, Request{Auxiliary: true}, nil},
 	} {
 		if got := encodeOllama(c.config, variant{}, c.req).(ollamaRequest).Think; got != c.want {
-			t.Errorf("%s with the effort %q: think is %v, want %v", c.config.Model, c.config.ReasoningEffort, got, c.want)
+			t.Errorf(
+				"%s with the effort %q: think is %v, want %v",
+				c.config.Model,
+				c.config.ReasoningEffort,
+				got,
+				c.want,
+			)
 		}
 	}
 }

@@ -142,13 +142,13 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	if err := writeJSON(
 		w,
 		answerFrame{
-			ID:      id,
-			Parsed:  &meta,
-			Text:    len(out.Text),
-			Blocks:  len(out.Blocks),
-			Media:   len(media),
+			ID:       id,
+			Parsed:   &meta,
+			Text:     len(out.Text),
+			Blocks:   len(out.Blocks),
+			Media:    len(media),
 			HasCells: hasCells,
-			Chunked: out.ChunkHeadings != nil,
+			Chunked:  out.ChunkHeadings != nil,
 		},
 	); err != nil {
 		return err

@@ -244,6 +244,11 @@ func TestFieldsAboveAListAreNotItsHeader_L8(t *testing.T) {
 
 	// Names may look like fields.
 	for _, header := range []string{"Q1: Your team,Q2: Your verdict", "Account: Name,Account: Status"} {
-		check(t, run(t, "SELECT count(*) FROM t", csvSource("t", header+"\nAlder Group,Good\nBirch,Fair\nCedar,Good\n")), "3", "")
+		check(
+			t,
+			run(t, "SELECT count(*) FROM t", csvSource("t", header+"\nAlder Group,Good\nBirch,Fair\nCedar,Good\n")),
+			"3",
+			"",
+		)
 	}
 }

@@ -28,11 +28,11 @@ type TableText struct {
 	Compact   bool // a header is written once, and rows use pipes; chunks repeat the header
 	uneven    bool // rows did not fit their header
 
-	buffered  []TableRow // leading rows, buffered until the header is detected
-	isWriting bool       // the header is detected
-	isAfterGap bool // an empty row is above the buffered ones
-	width     int        // maximum number of non-empty cells in a buffered row
-	previous  TableRow   // the last row with several cells
+	buffered   []TableRow // leading rows, buffered until the header is detected
+	isWriting  bool       // the header is detected
+	isAfterGap bool       // an empty row is above the buffered ones
+	width      int        // maximum number of non-empty cells in a buffered row
+	previous   TableRow   // the last row with several cells
 
 	current  openTable
 	sections []tableSection

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -82,11 +83,15 @@ func isFigure(cell string) bool {
 func isWords(cell string) bool { return shapeOf(cell) <= shapeSentence }
 
 // isValue reports whether a cell can be no name of a column: an amount, an address or a placeholder.
-func isValue(cell string) bool { return isAmount(cell) || shapeOf(cell) == shapeAddress || isPlaceholder(cell) }
+func isValue(cell string) bool {
+	return isAmount(cell) || shapeOf(cell) == shapeAddress || isPlaceholder(cell)
+}
 
 // isPlaceholder reports whether a cell of a template is to be replaced, as "[Name of the client]" is.
 func isPlaceholder(cell string) bool {
-	isEnclosed := func(open, closing string) bool { return strings.HasPrefix(cell, open) && strings.HasSuffix(cell, closing) }
+	isEnclosed := func(open, closing string) bool {
+		return strings.HasPrefix(cell, open) && strings.HasSuffix(cell, closing)
+	}
 	return strings.Contains(cell, " ") && (isEnclosed("[", "]") || isEnclosed("<", ">"))
 }
 
@@ -132,7 +137,9 @@ func countOf[T any](cells []T, f func(T) bool) int {
 	return n
 }
 
-func distinctCount(values []string) int { return len(slices.Compact(slices.Sorted(slices.Values(values)))) }
+func distinctCount(values []string) int {
+	return len(slices.Compact(slices.Sorted(slices.Values(values))))
+}
 
 // isLabel reports whether a cell is, or ends in, a common name of a column or form field.
 func isLabel(cell string) bool {
@@ -145,9 +152,16 @@ func isLabel(cell string) bool {
 		return cell == "#"
 	}
 	last := words[len(words)-1]
-	return strings.Contains(labelWords, " "+last+" ") ||
-		len(last) > 3 && strings.Contains(labelWords, " "+strings.TrimSuffix(last, "s")+" ")
+	return labelSet()[last] || len(last) > 3 && labelSet()[strings.TrimSuffix(last, "s")]
 }
+
+var labelSet = sync.OnceValue(func() map[string]bool {
+	set := make(map[string]bool)
+	for word := range strings.FieldsSeq(labelWords) {
+		set[word] = true
+	}
+	return set
+})
 
 // labelWords lists common column names. It omits words that are just as often values, such as "no", "sales" or
 // "open".

@@ -33,7 +33,8 @@ func (h tableHeader) isCertain(isDeclared bool) bool {
 
 	// The next row may be the header, a part of it, or the title of another table.
 	next := h.body[0]
-	if next.isEmphasizedNames() && !h.standsOutFrom(next) || h.mayEndAt(next, h.body[len(h.body)-1]) || h.misfits(next) > 0 {
+	if next.isEmphasizedNames() && !h.standsOutFrom(next) || h.mayEndAt(next, h.body[len(h.body)-1]) ||
+		h.misfits(next) > 0 {
 		return false
 	}
 
@@ -124,7 +125,10 @@ func (h tableHeader) isRecord(r TableRow) bool {
 
 	isNarrow, hasLabel := 2*len(columns) <= len(h.names), h.isRowLabel(r.Cells, first)
 	isSum := (isNarrow || len(columns) <= maxSumCells) && len(columns) < Filled(h.names) && isFigure(r.text(last)) &&
-		columnSpan(r.Cells, first) == 1 && (slices.ContainsFunc(columns, isAmongNumbers) || h.namesTotal(r.Cells, first))
+		columnSpan(
+			r.Cells,
+			first,
+		) == 1 && (slices.ContainsFunc(columns, isAmongNumbers) || h.namesTotal(r.Cells, first))
 	isSubheading := (isNarrow && standsOut || hasLabel && h.misfits(r) > 0) && countOf(r.Cells, isNumeric) == 0
 	return h.fits(r) && !r.hasField() && !isSum && !isSubheading && !h.sharesNames(r)
 }

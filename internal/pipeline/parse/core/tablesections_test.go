@@ -10,7 +10,7 @@ import (
 func TestABoldRowAfterAGapStartsATableOnlyIfItNamesColumns_K9(t *testing.T) {
 	limits := core.Limits{TextBytes: 1 << 20}
 	for bold, want := range map[string]string{
-		"*Cy Fox|Foreman|Bath":   "Name: Ed Kim; Role: Cook; Location: Derby",
+		"*Cy Fox|Foreman|Bath":  "Name: Ed Kim; Role: Cook; Location: Derby",
 		"*Guest|Team|Home city": "Guest: Ed Kim; Team: Cook; Home city: Derby",
 	} {
 		var table core.TableText

@@ -23,7 +23,11 @@ type tableWriter struct {
 
 // cleanCell returns a cell's text on one line. The builder would clean it likewise, but that would move the cells.
 func cleanCell(cell string) string {
-	return Collapse(StripControl(strings.ToValidUTF8(Collapse(cell), "\uFFFD")))
+	text := strings.ToValidUTF8(Collapse(cell), "\uFFFD")
+	if stripped := StripControl(text); len(stripped) < len(text) {
+		return Collapse(stripped)
+	}
+	return text
 }
 
 // WithoutSeparators removes the spaces around the bars in a cell. They would read as column separators,
