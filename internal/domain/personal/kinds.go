@@ -48,7 +48,7 @@ func Kinds() []Kind {
 			Name:      "Attachments",
 			Readers:   "Only whoever asked",
 			Retention: "As long as their question",
-			Exported:  "The names and texts, with their questions",
+			Exported:  "The names, texts, spreadsheets and pictures, with their questions",
 			ErasedAt:  Removal,
 			Prefixes:  []string{"attachments/"},
 			erase:     eraseEach(eraseAttachments),
