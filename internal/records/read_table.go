@@ -181,11 +181,14 @@ func (t *table) chooseHeader() sheet.Header {
 	}
 	plain, found := sheet.PlainHeader(texts), sheet.FindHeader(texts)
 
-	// Granary 0.8.0 took fields above the header for the names.
-	for at := 0; found.IsBelowFields && at < found.From; at++ {
-		if h := sheet.PlainHeader(texts[at : at+1]); t.file.usedPlainHeader(h.Names, found.Names) {
-			return sheet.Header{From: at, To: at + 1, Names: h.Names}
+	if below, ok := sheet.HeaderBelowFields(texts); ok {
+		// Granary 0.8.0 took the fields for the names.
+		for _, h := range []sheet.Header{plain, found} {
+			if t.file.usedPlainHeader(h.Names, below.Names) {
+				return h
+			}
 		}
+		return below
 	}
 
 	wasUsed := t.file.usedPlainHeader(plain.Names, found.Names)
@@ -194,7 +197,7 @@ func (t *table) chooseHeader() sheet.Header {
 			t.first[found.From].line))
 		return found
 	}
-	if found.Names == nil || wasUsed || plain.NamesAll(len(found.Names)) && !found.IsBelowFields {
+	if found.Names == nil || wasUsed || plain.NamesAll(len(found.Names)) {
 		return plain
 	}
 	return found

@@ -35,7 +35,13 @@ type gridCell struct {
 func renderGrid(head, text string, cells []grid.Cell) string {
 	var w gridWriter
 	w.flush()
-	w.addHead(head)
+
+	// A list repeats only its titles.
+	if slices.ContainsFunc(cells, func(c grid.Cell) bool { return c.Role == grid.NamedRow }) {
+		w.addTexts(head)
+	} else {
+		w.addHead(head)
+	}
 
 	// The text may begin within a row, whose other cells are unknown.
 	for len(cells) > 0 && cells[0].Role == grid.Next {
@@ -60,16 +66,16 @@ func renderGrid(head, text string, cells []grid.Cell) string {
 	return strings.Join(w.out, "\n\n")
 }
 
-// addHead adds repeated lines. The first of the widest is the header, and those before it are titles.
+// addHead adds repeated lines. The last of the widest is the header, and those before it are titles or fields.
 func (w *gridWriter) addHead(head string) {
 	var rows [][]string
 	for line := range strings.Lines(head) {
 		rows = append(rows, splitBars(strings.TrimSpace(line)))
 	}
 
-	header, width := len(rows), 1
+	header, width := len(rows), 2
 	for i, row := range rows {
-		if len(row) > width {
+		if len(row) >= width {
 			header, width = i, len(row)
 		}
 	}

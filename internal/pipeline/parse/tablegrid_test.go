@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/xuri/excelize/v2"
 	"pgregory.net/rapid"
 
 	"granary.dev/granary/internal/pipeline"
@@ -111,5 +112,52 @@ func TestALongPlainRowWithoutAFirstCellKeepsItsColumns_K4(t *testing.T) {
 	last := chunks[len(chunks)-1].Text
 	if header, _, _ := strings.Cut(last, "\n"); header != "Grain | Taste |" || strings.Contains(last, "pale") {
 		t.Errorf("the last chunk is %q", last)
+	}
+}
+
+func TestFieldsAboveAListNameNoColumnOfALaterPart_K9(t *testing.T) {
+	for _, names := range []string{"Name,Role,Phone", "Miller,Shift,Stone"} { // a list, and a plain table
+		page := "<table><tr><td>Project:<td>North Mill<td>Week 9<tr><td><b>" + strings.ReplaceAll(
+			names,
+			",",
+			"</b><td><b>",
+		) + "</b>"
+		for c := 'A'; c <= 'Z'; c++ {
+			page += fmt.Sprintf("<tr><td>Ida %c<td>Early %[1]c<td>Upper %[1]c", c)
+		}
+
+		chunks, text := storedChunks(t, parsetest.MustParse(t, "a.html", "", []byte(page)))
+		last := chunks[len(chunks)-1:]
+		got := markdown.Render(markdown.Part{Text: text[last[0].Start:], Offset: last[0].Start, Chunks: last})
+		if strings.Join(markdownRows(got)[0], ",") != names {
+			t.Errorf("the last part is\n%s", got)
+		}
+	}
+}
+
+func TestWhatStandsBesideOrBelowAListGetsNoneOfItsNames_K9(t *testing.T) {
+	list := [][]any{{"Item", "Place", "Price"}, {"Rye", "Loft", 9}, {"Oats", "Shed", 7}, {"Bran", "Yard", 2}}
+	for name, c := range map[string]struct {
+		more         map[string][]any
+		want, absent string
+	}{
+		"alone":            {nil, "Item: Bran; Place: Yard; Price: 2", " | "},
+		"fields beside it": {map[string][]any{"E1": {"Hours", "all day"}, "E2": {"Rate", 22}}, "| Rate | 22", "Hours: Rate"},
+		"a figure below":   {map[string][]any{"A6": {"Profit", 18485}}, "Profit | 18485", "Place: 18485"},
+		"a further record": {map[string][]any{"A6": {"Spelt", "Barn", 4}}, "Item: Spelt; Place: Barn; Price: 4", " | "},
+	} {
+		f := excelize.NewFile()
+		for i, row := range list {
+			_ = f.SetSheetRow("Sheet1", fmt.Sprint("A", i+1), &row)
+		}
+		for cell, row := range c.more {
+			_ = f.SetSheetRow("Sheet1", cell, &row)
+		}
+		data, _ := f.WriteToBuffer()
+
+		text := parsetest.MustParse(t, "a.xlsx", "", data.Bytes()).Text
+		if !strings.Contains(text, c.want) || strings.Contains(text, c.absent) {
+			t.Errorf("%s:\n%s", name, text)
+		}
 	}
 }

@@ -24,19 +24,42 @@ type block struct {
 // splitTables divides a sheet where an empty row or a total is followed by another header.
 func splitTables(rows []core.Row) (blocks []block) {
 	for len(rows) > 0 {
-		b := blockWithHeader(rows, headerOf(rows))
+		h := headerOf(rows)
+		b := blockWithHeader(rows, h)
+		end := b.end()
 
-		end := 1
-		for end < len(b.rows) && !b.endsBefore(end) {
-			end++
+		// Fields that an empty row parts from the list stay a table of their own, so that the list keeps its name.
+		if below, ok := HeaderBelowFields(leadingTexts(rows)); ok && below.From < h.To+end {
+			b = blockWithHeader(rows, below)
+			end = b.end()
 		}
-		end = min(end, len(b.rows))
 
 		rows = b.rows[end:]
 		b.rows = b.rows[:end]
 		blocks = append(blocks, b)
 	}
 	return blocks
+}
+
+// end returns how many of the rows belong to the block's table.
+func (b block) end() int {
+	end := 1
+	for end < len(b.rows) && !b.endsBefore(end) {
+		end++
+	}
+	return min(end, len(b.rows))
+}
+
+// HeaderBelowFields finds a header that follows filled-in fields, which [FindHeader] may take for the header.
+func HeaderBelowFields(texts [][]string) (h Header, ok bool) {
+	at := core.HeaderBelowFields(texts)
+	if at == 0 {
+		return h, false
+	}
+
+	h = FindHeader(texts[at:])
+	h.From, h.To = at+h.From, at+h.To
+	return h, h.Names != nil
 }
 
 // headerOf finds the first header of some rows. A bank may put more lines of text above its bookings than
@@ -80,8 +103,6 @@ type Header struct {
 	Names    []string // of the columns
 
 	IsDoubtful bool // the row at From has figures, and may be the header or data
-
-	IsBelowFields bool // the titles have filled-in fields, which may be as wide as the table
 }
 
 // FindHeader finds the header among the first rows of a sheet, of which there must be one. None may be empty.
@@ -89,12 +110,6 @@ func FindHeader(texts [][]string) Header {
 	texts = slices.Clone(texts[:min(len(texts), core.HeaderScanRows)])
 	for i := 0; i+1 < len(texts) && (core.Filled(texts[i]) == 1 || isMergedTitle(texts[i])); i++ {
 		texts[i] = texts[i][:slices.IndexFunc(texts[i], core.HasText)+1]
-	}
-
-	if at := core.HeaderBelowFields(texts); at > 0 {
-		h := FindHeader(texts[at:])
-		h.From, h.To, h.IsBelowFields = at+h.From, at+h.To, true
-		return h
 	}
 
 	h := core.FindHeader(texts)

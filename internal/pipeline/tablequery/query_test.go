@@ -242,6 +242,13 @@ func TestFieldsAboveAListAreNotItsHeader_L8(t *testing.T) {
 		}
 	}
 
+	// Several rows of fields above an empty one are a table of their own, as in earlier releases.
+	form := "Name,Ida Alder,Team,Sales\nMonth,March,Room,4711\n\n"
+	got := run(t, `SELECT SUM(Cost) FROM "t/2"`, csvSource("t", form+list))
+	if got.Error != nil || got.Rows[0][0] != "80" {
+		t.Errorf("below a form: %+v", got)
+	}
+
 	// Names may look like fields.
 	for _, header := range []string{"Q1: Your team,Q2: Your verdict", "Account: Name,Account: Status"} {
 		check(

@@ -49,10 +49,11 @@ const (
 
 // openTable is the table that further rows belong to.
 type openTable struct {
-	form   rowForm
-	header tableHeader // it is only probable unless the form is formNamed, and has no names if there is none
-	named  []bool      // the columns whose name was written
-	fit    tableFit
+	form          rowForm
+	header        tableHeader // it is only probable unless the form is formNamed, and has no names if there is none
+	named         []bool      // the columns whose name was written
+	isInterrupted bool        // by an empty row, or one that is no record
+	fit           tableFit
 }
 
 // Add writes a row, or buffers it until the header is detected. It retains the row, so the caller must not reuse
@@ -88,7 +89,7 @@ func (t *TableText) addFilled(lim Limits, row TableRow) error {
 // detectHeader detects the header in the buffered rows, and writes them. Those of a further table are buffered again.
 func (t *TableText) detectHeader(lim Limits) error {
 	rows := t.buffered
-	found := FindHeader(cellsOf(rows))
+	found := findHeaderBelowFields(cellsOf(rows))
 	isDeclared := t.List && (t.Len() == 0 || found.width > t.width)
 	t.width = max(t.width, found.width)
 
@@ -126,6 +127,7 @@ func (t *TableText) detectHeader(lim Limits) error {
 // continueTable adds rows to the current table. The first with several cells has already been found to be no header.
 func (t *TableText) continueTable(lim Limits, rows []TableRow) error {
 	t.isWriting, t.buffered = true, nil
+	t.current.isInterrupted = t.current.isInterrupted || t.isAfterGap
 
 	for i, row := range rows {
 		if Filled(row.Cells) > 1 {
@@ -253,10 +255,14 @@ func (t *TableText) row(lim Limits, row TableRow) error {
 		return t.writePlainRow(lim, cells)
 	case slices.Equal(cells, h.names):
 		return nil // repeated for another page
-	case t.Delimited || h.isRecord(row):
+	case t.Delimited || h.isRecord(row) && (!t.current.isInterrupted || h.resumesAt(row)):
+		t.current.isInterrupted = false
 		t.current.fit.observe(h.names, cells)
 		return t.writeRecord(lim, cells, &t.current)
 	}
+
+	// A subheading does not interrupt a list.
+	t.current.isInterrupted = t.current.isInterrupted || n > 1 && row.hasValue()
 	return t.writeStrayRow(lim, cells)
 }
 

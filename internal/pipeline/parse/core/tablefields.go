@@ -5,13 +5,21 @@ import (
 	"strings"
 )
 
+// findHeaderBelowFields is [FindHeader] for rows that may begin with fields.
+func findHeaderBelowFields(rows [][]string) headerInfo {
+	at := HeaderBelowFields(rows)
+	h := FindHeader(rows[at:])
+	h.From, h.To = at+h.From, at+h.To
+	return h
+}
+
 // HeaderBelowFields returns the index of a header that follows filled-in fields, such as "Site: North Mill | Inspector:
 // Ida Alder", or 0 if the rows do not begin that way. The fields may be as wide as the list, but do not name its columns.
 func HeaderBelowFields(all [][]string) int {
 	rows := headerCells(all[:min(len(all), HeaderScanRows)])
 
 	at, hasFields := 0, false
-	for ; at < min(len(rows), MaxTitleRows) && (Filled(rows[at]) <= 1 || isFilledIn(rows[at])); at++ {
+	for ; at < min(len(rows), MaxTitleRows) && (Filled(rows[at]) <= 1 || isFilledIn(rows[at], hasFields)); at++ {
 		hasFields = hasFields || Filled(rows[at]) > 1
 	}
 	if !hasFields || at+1 >= len(rows) {
@@ -40,7 +48,7 @@ func HeaderBelowFields(all [][]string) int {
 }
 
 // isFilledIn reports whether a row is fields, each in one cell or in two. Some may be empty.
-func isFilledIn(row []string) bool {
+func isFilledIn(row []string, followsFields bool) bool {
 	cells := slices.DeleteFunc(slices.Clone(row), func(cell string) bool { return !HasText(cell) })
 
 	// Without colons, it takes two fields that fill the row, since the upper row of a header may look like one.
@@ -52,7 +60,7 @@ func isFilledIn(row []string) bool {
 		label, value, isField := strings.Cut(cells[i], ": ")
 		switch hasNeighbor := i+1 < len(cells) && !endsInColon(cells[i+1]); {
 		case isField:
-		case hasNeighbor && (endsInColon(label) || mayLackColons && isLabel(label)):
+		case hasNeighbor && (endsInColon(label) || mayLackColons && (isLabel(label) || followsFields && i > 0)):
 			i++
 			value = cells[i]
 		case !endsInColon(label):

@@ -40,18 +40,16 @@ func FindHeader(all [][]string) headerInfo {
 	for titles < len(rows) && Filled(rows[titles]) <= 1 {
 		titles++
 	}
-	fieldsEnd := HeaderBelowFields(rows)
-	titles = max(titles, fieldsEnd)
 	h.From, h.To = titles, titles
 	if h.keyed = isKeyValueTable(leadingPairs(rows[titles:])); h.keyed {
 		return h
 	}
 	best := -1
 	for i := 0; i+1 < len(rows) && i < MaxTitleRows; i++ {
-		if i >= fieldsEnd && i+2 < len(rows) && isTwoRowHeader(rows[i], rows[i+1], rows[i+2]) {
+		if i+2 < len(rows) && isTwoRowHeader(rows[i], rows[i+1], rows[i+2]) {
 			return headerInfo{From: i, To: i + 2, width: h.width, startsTable: true}
 		}
-		if Filled(rows[i]) <= 1 || i < titles {
+		if Filled(rows[i]) <= 1 {
 			continue
 		}
 		// A header below rows that may be data needs strong evidence.

@@ -27,7 +27,7 @@ func (h tableHeader) namesItsRows() bool {
 // isCertain reports whether a header that the file does not mark names its rows. That takes two [tableHeader.signs], or
 // one if the file declares that it has a list.
 func (h tableHeader) isCertain(isDeclared bool) bool {
-	if !h.namesItsRows() || h.isFields() || h.hasInlineFields() {
+	if !h.namesItsRows() || h.isFields() || h.hasInlineFields() || h.hasGap() {
 		return false
 	}
 
@@ -79,6 +79,36 @@ func (h tableHeader) signs() (n int, hasValue bool) {
 		}
 	}
 	return n, hasValue
+}
+
+// hasGap reports whether an empty column parts the values, as it does a list from whatever stands beside it.
+func (h tableHeader) hasGap() bool {
+	used := slices.DeleteFunc(h.columns(), func(i int) bool { return len(h.valuesOf(i)) == 0 })
+	if len(used) == 0 {
+		return false
+	}
+
+	for i := used[0] + 1; i <= used[len(used)-1]; i++ {
+		if slices.Contains(h.AfterGaps, i) || h.names[i] == "" && len(h.valuesOf(i)) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// resumesAt reports whether a list goes on with a row, after an empty row or one that is no record. The row must have its
+// numbers and words where one of the first records has them, or be only sums.
+func (h tableHeader) resumesAt(r TableRow) bool {
+	columns := r.columns()
+	sums := countOf(columns, func(i int) bool { return h.isNumericColumn(i) && isFigure(r.text(i)) })
+	if h.isMarked || sums > 1 && sums >= len(columns)-1 || len(columns) == 1 && isFigure(r.first()) {
+		return true
+	}
+
+	return slices.ContainsFunc(h.body, func(record TableRow) bool {
+		isAlike := func(i int) bool { return record.text(i) != "" && isFigure(record.text(i)) == isFigure(r.text(i)) }
+		return 3*countOf(columns, isAlike) > 2*max(len(columns), len(record.columns())) && h.isRecord(record)
+	})
 }
 
 // mayBeForm reports whether the rows can be read as labels with their values.
@@ -133,25 +163,38 @@ func (h tableHeader) isRecord(r TableRow) bool {
 	return h.fits(r) && !r.hasField() && !isSum && !isSubheading && !h.sharesNames(r)
 }
 
-// isRowLabel reports whether the first cell of a row is no value of its column, because it is merged over several or
-// names a total.
+// isRowLabel reports whether a cell is no value of its column, because it names a total, or begins its row and is merged
+// over several columns.
 func (h tableHeader) isRowLabel(cells []string, i int) bool {
 	const maxNames = 2
 
-	if i != firstFilled(cells) || i >= len(h.names) || isNumeric(cells[i]) {
+	if i >= len(h.names) || isNumeric(cells[i]) {
 		return false
 	}
 
 	end := min(i+columnSpan(cells, i), len(h.names))
+	isOutOfPlace := end > i+1 || !h.isMarked && (i == firstFilled(cells) || h.isNumericColumn(i))
+	if isOutOfPlace && h.namesTotal(cells, i) {
+		return true
+	}
+	if end == i+1 || i != firstFilled(cells) {
+		return false
+	}
+
 	names := len(slices.Compact(slices.Clone(h.names[i:end])))
-	isMerged := names > maxNames || names > 1 && (h.isNumericColumn(i) || h.isNumericColumn(end-1))
-	return isMerged || !h.isMarked && h.namesTotal(cells, i)
+	return names > maxNames || names > 1 && (h.isNumericColumn(i) || h.isNumericColumn(end-1))
 }
 
-// namesTotal reports whether a cell after the first column labels the numbers beside it.
+// namesTotal reports whether a cell after the first column labels the number beside it.
 func (h tableHeader) namesTotal(cells []string, i int) bool {
 	const maxBytes = 30
 
-	text := strings.ToLower(strings.TrimSpace(cells[i]))
-	return i > firstFilled(h.names) && len(text) <= maxBytes && (endsInColon(text) || strings.Contains(text, "total"))
+	text := strings.TrimSpace(cells[i])
+	if i <= firstFilled(h.names) || len(text) > maxBytes ||
+		!endsInColon(text) && !strings.Contains(strings.ToLower(text), "total") {
+		return false
+	}
+
+	rest := cells[i+1:]
+	return Filled(rest) > 0 && isFigure(strings.TrimSpace(rest[firstFilled(rest)]))
 }

@@ -18,6 +18,9 @@ func (e Emphasis) exceeds(o Emphasis) bool {
 type TableRow struct {
 	Cells    []string
 	Emphasis []Emphasis // by column; it may be shorter
+
+	// AfterGaps has the columns of a sheet that follow an empty one, which Cells leaves out.
+	AfterGaps []int
 }
 
 // TableRows combines texts with their formatting, which may have fewer rows.

@@ -37,7 +37,9 @@ func headerAt(rows []TableRow, from, to int) tableHeader {
 	h.numeric = make([]bool, min(len(h.names), HeaderScanColumns))
 	for i := range h.numeric {
 		values := h.valuesOf(i)
-		beginsWithNumbers := len(values) > 1 && isFigure(values[0]) && isFigure(values[1]) // labels of sums may follow
+
+		// Labels of sums may follow, in the first column even after one serial number.
+		beginsWithNumbers := len(values) > 1 && isFigure(values[0]) && (i == 0 || isFigure(values[1]))
 		h.numeric[i] = beginsWithNumbers || 2*countOf(values, isFigure) > len(values)
 	}
 	return h
@@ -61,11 +63,12 @@ func probableHeader(rows []TableRow, found headerInfo) tableHeader {
 
 	candidates := headerCandidates(rows)
 	from, to := found.From, found.To
+	isFound := to > from && !found.Doubtful
 	if to == from && !found.keyed && len(candidates) > 0 {
 		from, to = candidates[0], candidates[0]+1
 	}
 
-	if at := firstToStandOut(rows, candidates); at >= 0 && (at < from || at >= to) {
+	if at := firstToStandOut(rows, candidates); at >= 0 && (at >= to || at < from && !isFound) {
 		// With values like those below it, it is only a highlighted record.
 		if _, hasValue := headerAt(rows, at, at+1).signs(); !hasValue || to == from || at < from {
 			// The emphasized rows directly above it group its names, or are the other half of them.
@@ -112,7 +115,8 @@ func firstToStandOut(rows []TableRow, candidates []int) int {
 	for _, at := range candidates {
 		row, below := rows[at], rows[at+1:]
 		next := slices.IndexFunc(below, func(r TableRow) bool { return Filled(r.Cells) > max(1, Filled(row.Cells)/3) })
-		if next >= 0 && row.standsOutFrom(below[next]) {
+		isField := endsInColon(row.first()) && !endsInColon(row.text(row.columns()[1]))
+		if next >= 0 && !isField && row.standsOutFrom(below[next]) {
 			return at
 		}
 	}
@@ -167,7 +171,8 @@ func (h tableHeader) hasHighlighted(next tableHeader, isSetApart bool) bool {
 
 	signs, _ := next.signs()
 	isAlike := !isSetApart && signs == 0 && h.misfits(next.TableRow) == 0 && !isLabel(next.first())
-	return isAlike || slices.ContainsFunc(next.columns(), isValue) || next.mostRows(isWider)
+	isGroupTitle := next.mostRows(isWider) && h.wordsAmongNumbers(next.TableRow) < 2
+	return isAlike || isGroupTitle || slices.ContainsFunc(next.columns(), isValue)
 }
 
 // misfits counts the cells after the first that have no name, the same as the previous cell, or several.

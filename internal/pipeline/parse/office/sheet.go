@@ -268,6 +268,7 @@ func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 // table adds the cells of the current sheet as a table, without its empty columns.
 func (w *workbook) table() error {
 	l := w.newLayout()
+	l.findGaps()
 	t := core.TableText{List: w.hasHeader, Compact: w.b.Job.CompactTables}
 	for from, to, n := 0, 0, 0; from < len(w.cells); from, n = to, n+1 {
 		row := w.cells[from].row
@@ -318,6 +319,8 @@ type sheetLayout struct {
 	waiting []cellRange // merged ranges that begin further down
 	open    []openRange
 	slots   int
+
+	afterGaps []int // see [core.TableRow]
 }
 
 // openRange is a merged range with its text, over the columns [from, to) of the layout.
@@ -333,13 +336,24 @@ func (l *sheetLayout) place(column int32) int {
 	return i
 }
 
+// findGaps finds the columns after an empty one that no cell is merged over.
+func (l *sheetLayout) findGaps() {
+	for i := 1; i < min(len(l.columns), core.HeaderScanColumns); i++ {
+		empty := l.columns[i] - 1
+		covers := func(m cellRange) bool { return m.left <= empty && empty <= m.right && m.right < l.columns[i] }
+		if empty > l.columns[i-1] && !slices.ContainsFunc(l.waiting, covers) {
+			l.afterGaps = append(l.afterGaps, i)
+		}
+	}
+}
+
 // isMergedDownTo reports whether several cells of the last row reach down to another. That row is then no gap.
 func (l *sheetLayout) isMergedDownTo(row int32) bool {
 	return len(l.open) > 1 && !slices.ContainsFunc(l.open, func(m openRange) bool { return m.bottom < row })
 }
 
 func (l *sheetLayout) formattedRow(cells []sheetCell) core.TableRow {
-	row := core.TableRow{Cells: l.row(cells)}
+	row := core.TableRow{Cells: l.row(cells), AfterGaps: l.afterGaps}
 	for _, c := range cells {
 		row.Emphasis = core.WithEmphasis(row.Emphasis, l.place(c.column), c.emphasis)
 	}
