@@ -9369,6 +9369,9 @@ components:
         current:
           description: "With bestEffort: the file came with this question, and not with an earlier turn."
           type: boolean
+        excerpts:
+          description: The text may be only some passages of the file. It is not calculated, and a total from it is marked as partial.
+          type: boolean
     AuditErasure:
       description: A journal that was erased up to a sequence number.
       type: object

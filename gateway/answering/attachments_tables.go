@@ -3,6 +3,7 @@ package answering
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"unicode"
@@ -126,7 +127,8 @@ func dividedTables(files []*attachment.File, calculated calculation, parts [][]*
 			return count == len(f.Chunks)
 		}
 
-		if !slices.Contains(calculated.read, f) && !slices.ContainsFunc(parts, hasAll) && hasRows(f) {
+		isReadWhole := slices.Contains(calculated.read, f) || slices.ContainsFunc(parts, hasAll) && !f.IsExcerpts
+		if !isReadWhole && hasRows(f) {
 			divided = append(divided, f)
 		}
 	}
@@ -138,10 +140,15 @@ func (c calculation) gaps(divided []*attachment.File) []string {
 	gaps := slices.Clone(c.warnings)
 	for _, f := range divided {
 		// Of a spreadsheet that was kept only as text, the LLM has not been asked whether it needs a query.
-		if c.needsAllRows || f.Table == nil && evidence.IsSpreadsheet(f.MediaType) {
-			gaps = append(gaps, fmt.Sprintf(
-				"No query was run over the rows of %q, so a count or total may cover only some of them.", f.Name))
+		if !c.needsAllRows && (f.Table != nil || !isSpreadsheet(f)) {
+			continue
 		}
+
+		format := "No query was run over the rows of %q, so a count or total may cover only some of them."
+		if f.IsExcerpts {
+			format = "The chat application may have sent only excerpts of %q, so a count or total may cover only some rows."
+		}
+		gaps = append(gaps, fmt.Sprintf(format, f.Name))
 	}
 	return gaps
 }
@@ -157,7 +164,13 @@ func hasRows(f *attachment.File) bool {
 			count++
 		}
 	}
-	return count >= minChunks || evidence.IsSpreadsheet(f.MediaType)
+	return count >= minChunks || count > 0 && f.IsExcerpts || isSpreadsheet(f)
+}
+
+// isSpreadsheet also goes by the name, because a front end sends excerpts as plain text.
+func isSpreadsheet(f *attachment.File) bool {
+	extensions := []string{".csv", ".tsv", ".xlsx", ".xlsb", ".xls", ".ods"}
+	return evidence.IsSpreadsheet(f.MediaType) || slices.Contains(extensions, strings.ToLower(path.Ext(f.Name)))
 }
 
 func isMostlyRows(text string) bool {

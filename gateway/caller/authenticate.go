@@ -111,7 +111,7 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 
 		credentials := credentialHeaders{
 			authorization: info.RequestHeader().Values("Authorization"),
-			member:        info.RequestHeader().Values(rpc.HeaderMember),
+			member:        memberValues(info.RequestHeader()),
 		}
 		expires, err := auth.identify(ctx, spec, credentials, who)
 

@@ -4,6 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/restriction"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
@@ -20,6 +23,17 @@ import (
 var openWithoutMember = map[string]bool{
 	granaryv1connect.AccessServiceWhoAmIProcedure:                    true,
 	granaryv1connect.KnowledgeBaseServiceListKnowledgeBasesProcedure: true,
+}
+
+// memberValues returns the values of [rpc.HeaderMember]. Those of a misspelled header are replaced by one that is no
+// address, so that the request fails instead of acting for the key itself.
+func memberValues(header *connect.Header) []string {
+	for name := range header.All() {
+		if restriction.MisspellsMember(name) {
+			return []string{name}
+		}
+	}
+	return header.Values(rpc.HeaderMember)
 }
 
 // followMemberHeader makes a verified key act for the member in [rpc.HeaderMember], whose values it gets.
@@ -45,7 +59,7 @@ func (auth *Authenticator) followMemberHeader(ctx context.Context, procedure str
 	address := tenant.NormalizeEmail(values[0])
 	switch {
 	case len(values) > 1 || !isPersonsAddress(address):
-		return invalidMemberHeader("The %s header must be one email address. Check that its template was filled in.")
+		return invalidMemberHeader("The %s header must be one email address. Check its name and its template.")
 	case p.IsDelegated() && p.delegation.address != address:
 		return invalidMemberHeader("The %s header and the bearer token name different people.")
 	case p.IsDelegated():

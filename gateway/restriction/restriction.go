@@ -49,6 +49,12 @@ func NamesReader(name string) bool {
 	return slices.Contains([]string{"user", "userid", "group", "groups"}, normalize(name))
 }
 
+// MisspellsMember reports whether a header is meant to be [rpc.HeaderMember], as X-Granary-Member is.
+func MisspellsMember(header string) bool {
+	isOwn := strings.Contains(strings.ToLower(header), "granary")
+	return isOwn && !strings.EqualFold(header, rpc.HeaderMember) && normalize(header) == "member"
+}
+
 // InJSON returns the path of the first restriction in a JSON value, or "". It skips the paths that the caller reads
 // itself, or that hold content. A path joins keys with dots, and does not count arrays.
 func InJSON(data []byte, skip ...string) string {
@@ -122,8 +128,7 @@ func InURLOrHeader(r *http.Request, skip ...string) string {
 	}
 
 	for name := range r.Header {
-		isMisspelledMember := normalize(name) == "member" && name != rpc.HeaderMember
-		if IsName(name) || strings.Contains(name, "Granary") && (NamesReader(name) || isMisspelledMember) {
+		if IsName(name) || strings.Contains(name, "Granary") && NamesReader(name) || MisspellsMember(name) {
 			return name
 		}
 	}

@@ -84,8 +84,8 @@ func TestTheDescriptionIsComplete_J2(t *testing.T) {
 	if methods < 100 {
 		t.Errorf("only %d methods", methods)
 	}
-	if required := d.Components.Schemas["AskRequest"].Required; !slices.Contains(required, "question") {
-		t.Errorf("a question requires %v", required)
+	if required := d.Components.Schemas["Attachment"].Required; !slices.Contains(required, "name") {
+		t.Errorf("an attachment requires %v", required)
 	}
 	search := d.Components.Schemas["SearchRequest"]
 	if len(search.Required) > 0 || search.Properties["neighbours"]["maximum"] != 5.0 ||

@@ -136,7 +136,8 @@ func (env attachmentEnv) aWorkbookIsCalculated() {
 }
 
 func (env attachmentEnv) aTotalFromPartsIsMarked() {
-	const warning = "so a count or total may cover only some of them"
+	const warning = "so a count or total may cover only some"
+	excerpts := []*v1.Attachment{{Name: "year.csv", Text: string(expenses(20)[0].GetContent()), Excerpts: true}}
 	statement := []*v1.Attachment{{Name: "bank.txt", Text: strings.Repeat("2026-03-01 Heron Inn 412,00\n", 1500)}}
 
 	for name, c := range map[string]struct {
@@ -149,6 +150,7 @@ func (env attachmentEnv) aTotalFromPartsIsMarked() {
 		"a query without a table":  {sumQuestion, "SELECT 5 AS total", expenses(400), true},
 		"a query that is declined": {sumQuestion, "NONE", expenses(400), true},
 		"rows in a text":           {sumQuestion, "", statement, true},
+		"excerpts of a sheet":      {"What did we spend?", sumSQL, excerpts, true},
 
 		"a sheet in one prompt":        {sumQuestion, "UNKNOWN", expenses(20), false},
 		"a question about single rows": {"Which of these break our rules?", "NONE", expenses(400), false},

@@ -110,6 +110,14 @@ func TestL12_AHeaderNamesTheMember(t *testing.T) {
 	env.expect(env.searchFor(strict), "MEMBER_HEADER_INVALID")
 	env.expect(env.chat(strict, botQuestion), "status 400", "MEMBER_HEADER_INVALID")
 	env.expect(env.chat(env.key, botQuestion, "X-Granary-Member", "bob@example.com"), "status 400")
+	for _, misspelled := range []string{"X-Granary-Member", "Granary_Member"} {
+		env.expect(env.request(env.key, http.MethodPost, searchPath, officeSearch, misspelled, "bob@example.com"),
+			"MEMBER_HEADER_INVALID")
+	}
+	env.expect(env.request(strict, http.MethodGet, "/v1/models/handbook", "", "Granary-Member", "bob@example.com"),
+		"status 200")
+	env.expect(env.request(strict, http.MethodGet, "/v1/models/legal", "", "Granary-Member", "bob@example.com"),
+		"-status 200")
 
 	env.expect(env.chat(strict, botQuestion, "Granary-Member", "ada@example.com"), "status 200")
 	env.expect(env.lastPrompt(), "payroll")

@@ -161,6 +161,17 @@ func (env *botEnv) directMessagesAreFollowed() {
 	_, prompts = env.ask("Dbob", "bob", nil)
 	env.expect(prompts, "-Lisbon", "-Porto")
 
+	// An answer that may quote a file leaves the history with that file, because the next answer could be logged.
+	env.slack.Advance(time.Hour)
+	env.say("Dbob", "bob", "Has my office a balcony?",
+		slacktest.Object{"files": []slacktest.Object{env.slack.Upload("lease.txt", "The office has a balcony.")}})
+	env.slack.Advance(10 * time.Minute)
+	_, prompts = env.say("Dbob", "bob", "Is that office warm?", nil)
+	env.expect(prompts, "lease.txt", "Question: Has my office a balcony?\nAnswer: The")
+	env.slack.Advance(10 * time.Minute)
+	_, prompts = env.say("Dbob", "bob", "And is the office quiet?", nil)
+	env.expect(prompts, "-lease.txt", "Question: Is that office warm?", "-Answer: The")
+
 	env.slack.Fail("conversations.history", "missing_scope")
 	reply, _ := env.ask("Dbob", "bob", nil)
 	env.expect(reply, "*kettle*", "could not read your previous messages")

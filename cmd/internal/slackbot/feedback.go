@@ -46,12 +46,12 @@ type click struct {
 	}
 }
 
-func feedbackButtons(knowledgeBase, question string) slack.Block {
+func feedbackButtons(blockID, knowledgeBase, question string) slack.Block {
 	button := func(id, label string) slack.BlockElement {
 		text := &slack.TextBlockObject{Type: slack.PlainTextType, Text: label}
 		return slack.NewButtonBlockElement(id, knowledgeBase+" "+question, text)
 	}
-	return slack.NewActionBlock("",
+	return slack.NewActionBlock(blockID,
 		button(actionRight, "Helpful"),
 		button(actionWrong, "Not helpful"),
 		button(actionShare, "Report answer to editors"),

@@ -107,6 +107,7 @@ func (b *Bot) answer(ctx context.Context, m *message, t thread) (reply, error) {
 	})
 
 	r := renderAnswer(answer, ids[0], b.cfg.PublicURL)
+	r.hasFiles = len(files.forRequest()) > 0
 	r.notes = append(r.notes, files.describeOmitted(), describeLog(answerLog))
 	if recentErr != nil {
 		b.cfg.Log.Warn("failed to read recent direct messages", "channel", m.Channel, "error", recentErr)

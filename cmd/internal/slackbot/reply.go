@@ -30,7 +30,11 @@ type reply struct {
 	notes   []string // plain text; empty ones are skipped
 
 	knowledgeBase string // gets the feedback; "" if there is nothing to rate
+	hasFiles      bool   // the answer may quote an attachment
 }
+
+// fromFilesBlockID marks the last block of an answer that may quote an attachment.
+const fromFilesBlockID = "granary-from-files"
 
 // blocks lays out a reply. The id of the first block names the question, which is how the bot and the connector
 // recognize it later.
@@ -64,7 +68,11 @@ func (r reply) blocks(question *message) (blocks []slack.Block) {
 
 	blocks = append(blocks, footer...)
 	if r.knowledgeBase != "" {
-		blocks = append(blocks, feedbackButtons(r.knowledgeBase, question.Timestamp))
+		id := ""
+		if r.hasFiles {
+			id = fromFilesBlockID
+		}
+		blocks = append(blocks, feedbackButtons(id, r.knowledgeBase, question.Timestamp))
 	}
 	return blocks
 }

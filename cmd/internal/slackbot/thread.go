@@ -32,8 +32,14 @@ const (
 
 // thread is what has been said in a thread.
 type thread struct {
-	messages []*message        // of everybody but the bot, oldest first
-	replies  map[string]string // the bot's answers, by the timestamp of their question; "" for other replies
+	messages []*message             // of everybody but the bot, oldest first
+	replies  map[string]postedReply // the bot's, by the timestamp of their question
+}
+
+// postedReply is what the bot reads of its own reply.
+type postedReply struct {
+	answer    string // "" for other replies
+	fromFiles bool
 }
 
 func (t thread) hasReplyTo(m *message) bool {
@@ -48,7 +54,7 @@ func (t thread) before(m *message) thread {
 }
 
 func (b *Bot) readThread(ctx context.Context, channel, timestamp string) (thread, error) {
-	t := thread{replies: make(map[string]string)}
+	t := thread{replies: make(map[string]postedReply)}
 	form := url.Values{"channel": {channel}, "ts": {timestamp}, "limit": {strconv.Itoa(threadPageSize)}}
 	for {
 		page, err := b.listMessages(ctx, "conversations.replies", form)
@@ -88,7 +94,7 @@ func (b *Bot) withRecentThreads(ctx context.Context, own thread, question *messa
 		return own, err
 	}
 
-	all := thread{messages: own.messages, replies: make(map[string]string)}
+	all := thread{messages: own.messages, replies: make(map[string]postedReply)}
 	maps.Copy(all.replies, own.replies)
 	for _, first := range page.Messages { // the latest first
 		if first.thread() >= question.thread() || first.thread() != first.Timestamp { // a reply that was also sent here
@@ -133,7 +139,10 @@ func (t thread) addReply(m *message) {
 	}
 
 	question := strings.TrimPrefix(blocks[0].ID, slackexport.ReplyBlockPrefix)
-	t.replies[question] = citationMarks.ReplaceAllString(unescape(strings.Join(texts, "\n")), "")
+	t.replies[question] = postedReply{
+		answer:    citationMarks.ReplaceAllString(unescape(strings.Join(texts, "\n")), ""),
+		fromFiles: blocks[len(blocks)-1].ID == fromFilesBlockID,
+	}
 }
 
 // findQuestion returns what a message asks, and the thread before that. A bare mention asks the message above it.
@@ -155,18 +164,30 @@ func (b *Bot) findQuestion(m *message, t thread) (content, thread) {
 // historyOf returns the turns of a thread. Messages that did not address the bot count too, because "is that true?" may
 // refer to them. It goes backwards, so that the latest files get the room.
 func (b *Bot) historyOf(ctx context.Context, t thread, files *downloads) (turns []*v1.Turn) {
-	var laterAnswer string // to a bare mention, and so to the message above it
+	var later postedReply // to a bare mention, and so to the message above it
+	var fromFiles []*v1.Turn
 	for _, m := range slices.Backward(t.messages) {
-		said, answer := b.read(m), cmp.Or(laterAnswer, t.replies[m.Timestamp])
-		if laterAnswer = ""; said.isBare() {
-			laterAnswer = answer
+		said, replied := b.read(m), cmp.Or(later, t.replies[m.Timestamp])
+		if later = (postedReply{}); said.isBare() {
+			later = replied
 			continue
 		}
 
-		turns = append(turns, &v1.Turn{Question: clip.Bytes(said.summary(), maxTurnBytes), Answer: answer})
+		turn := &v1.Turn{Question: clip.Bytes(said.summary(), maxTurnBytes), Answer: replied.answer}
+		if turns = append(turns, turn); replied.fromFiles {
+			fromFiles = append(fromFiles, turn)
+		}
 		files.fetch(ctx, said, true)
 	}
 	slices.Reverse(turns)
+
+	// The message with the file may be deleted, or too far back. The server then logs the next answer for reviewers, so
+	// that must not draw on earlier ones that quote the file.
+	if len(files.forRequest()) == 0 {
+		for _, turn := range fromFiles {
+			turn.Answer = ""
+		}
+	}
 
 	// The first message stays, because it says what the thread is about.
 	if excess := len(turns) - maxTurns; excess > 0 {

@@ -2,7 +2,9 @@ package chat
 
 import (
 	"cmp"
+	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect/v2"
@@ -61,34 +63,50 @@ func modelOf(k *v1.KnowledgeBase) model {
 const pageSize = 1000
 
 func (s server) models(w http.ResponseWriter, r *http.Request) {
-	list := struct {
+	all, err := s.listModels(r.Context())
+	if err != nil {
+		wire.Fail(w, err)
+		return
+	}
+
+	wire.Answer(w, http.StatusOK, struct {
 		Object string  `json:"object"`
 		Data   []model `json:"data"`
-	}{"list", []model{}}
+	}{"list", all})
+}
+
+func (s server) listModels(ctx context.Context) ([]model, error) {
+	all := []model{}
 	for page := ""; ; {
-		got, err := s.kbs.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{
-			PageSize:  pageSize,
-			PageToken: page,
-		})
+		got, err := s.kbs.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: pageSize, PageToken: page})
 		if err != nil {
-			wire.Fail(w, err)
-			return
+			return nil, err
 		}
+
 		for _, k := range got.GetKnowledgeBases() {
-			list.Data = append(list.Data, modelOf(k))
+			all = append(all, modelOf(k))
 		}
 		if page = got.GetNextPageToken(); page == "" {
-			wire.Answer(w, http.StatusOK, list)
-			return
+			return all, nil
 		}
 	}
 }
 
 func (s server) model(w http.ResponseWriter, r *http.Request) {
-	got, err := s.kbs.GetKnowledgeBase(r.Context(), &v1.GetKnowledgeBaseRequest{Name: r.PathValue("model")})
-	if err != nil {
-		wire.Fail(w, err)
+	id := r.PathValue("model")
+	got, err := s.kbs.GetKnowledgeBase(r.Context(), &v1.GetKnowledgeBaseRequest{Name: id})
+	if err == nil {
+		wire.Answer(w, http.StatusOK, modelOf(got.GetKnowledgeBase()))
 		return
 	}
-	wire.Answer(w, http.StatusOK, modelOf(got.GetKnowledgeBase()))
+
+	// A key that acts for a member may list knowledge bases, but not read their settings.
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		all, _ := s.listModels(r.Context())
+		if at := slices.IndexFunc(all, func(m model) bool { return m.ID == id }); at >= 0 {
+			wire.Answer(w, http.StatusOK, all[at])
+			return
+		}
+	}
+	wire.Fail(w, err)
 }

@@ -77,9 +77,9 @@ func cutExcerpts(message string) (own string, out excerpts) {
 
 // findContext returns where the text of the files is in a message, with the tags around it.
 func findContext(message string) (start, end int, found bool) {
-	if at := sourcesStart.FindStringIndex(message); at != nil {
+	if start = indexOfSources(message); start >= 0 {
 		end = endOfSources(message)
-		return at[0], end, end > at[0]
+		return start, end, end > start
 	}
 
 	// Older versions number no sources. People write prompts with the same heading and tags, but then their question
@@ -90,6 +90,23 @@ func findContext(message string) (start, end int, found bool) {
 	}
 	end += len(contextEnd)
 	return start, end, !strings.Contains(message[:start], "?") && strings.TrimSpace(message[end:]) != ""
+}
+
+// indexOfSources returns where [sourcesStart] matches, or -1. It searches only around the first tag, because a regular
+// expression takes seconds for a long message.
+func indexOfSources(message string) int {
+	const window = 64 << 10
+
+	tag := strings.Index(message, `<source id="`)
+	if tag < 0 {
+		return -1
+	}
+
+	from := max(0, tag-window)
+	if at := sourcesStart.FindStringIndex(message[from:min(len(message), tag+window)]); at != nil {
+		return from + at[0]
+	}
+	return -1
 }
 
 // endOfSources takes the last end that it finds, because a file can have the same tags, and its text must not become
@@ -110,7 +127,7 @@ func endOfSources(message string) int {
 // too, but only within its chat.
 func startsWithExcerpts(message string) bool {
 	head, _, _ := strings.Cut(message, "<chat_history>")
-	return sourcesStart.MatchString(head)
+	return indexOfSources(head) >= 0
 }
 
 // countSources follows the ids of a context, which count up from 1. A tag in the text of a file is thus passed over.
@@ -155,6 +172,7 @@ func contextAttachments(context string) (out []*v1.Attachment) {
 			Name:       attachmentName(name),
 			Text:       strings.Join(texts[source], "\n\n"),
 			BestEffort: true,
+			Excerpts:   true,
 		})
 	}
 	return out

@@ -62,7 +62,7 @@ func (c Chat) taskRequest(ask *v1.AskRequest) (Request, error) {
 
 	ask.Task = true
 	ask.Style = clip.Middle(strings.TrimSpace(system), maxTextBytes, "\n")
-	ask.Question = clip.Middle(strings.TrimSpace(strings.Join(dialog, "\n\n")), maxTextBytes, "\n")
+	ask.Question = clip.Middle(strings.TrimSpace(strings.Join(dialog, "\n\n")), maxTextBytes, "\n[…]\n")
 	if ask.GetQuestion() == "" {
 		return Request{}, wire.Invalid(c.Param, "The task must not be empty.")
 	}

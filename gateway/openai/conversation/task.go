@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/lazyregexp"
 )
 
@@ -62,12 +63,17 @@ func (c Chat) isTask() bool {
 	if len(dialog) != 1 || c.IsContinued || startsWithExcerpts(dialog[0]) {
 		return false
 	}
+
+	// An outline is at the ends of a prompt, and a regular expression takes seconds for a long one.
+	const maxOutlineBytes = 64 << 10
+	system, user := clip.Middle(system, maxOutlineBytes, "\n"), clip.Middle(dialog[0], maxOutlineBytes, "\n")
+
 	for _, shape := range taskShapes {
 		// A front end streams what its user reads, and waits for what it parses itself.
 		if c.IsStreamed && !shape.mayStream {
 			continue
 		}
-		if shape.user.MatchString(dialog[0]) && (shape.system == nil || shape.system.MatchString(system)) {
+		if shape.user.MatchString(user) && (shape.system == nil || shape.system.MatchString(system)) {
 			return true
 		}
 	}

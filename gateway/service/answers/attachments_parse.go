@@ -213,6 +213,11 @@ func (s answers) parseAttachment(
 		return nil, err
 	}
 
+	// A query over some rows would pass for one over all.
+	if file.IsExcerpts = a.GetExcerpts(); file.IsExcerpts {
+		file.Table = nil
+	}
+
 	digest := sha256.Sum256(upload.Content)
 	file.ID = fmt.Sprintf("%.12x", sha256.Sum256(append(digest[:], upload.Name...)))
 	return file, nil

@@ -54,6 +54,9 @@ type File struct {
 	Warnings  []string `json:"warnings,omitempty"` // about what the text lacks
 	Chunks    []Chunk  `json:"chunks"`
 
+	// IsExcerpts means that a front end has chosen the chunks, and may have left out others.
+	IsExcerpts bool `json:"is_excerpts,omitempty"`
+
 	Table *Table `json:"table,omitempty"`
 	Image *Image `json:"image,omitempty"`
 	// KeepsOnlyText means that Table and Image serve this question, and are not stored.

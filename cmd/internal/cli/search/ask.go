@@ -57,6 +57,13 @@ of 10 or less, it reads only the hits, unless you add --expand-context.`,
 		"no effect: the LLM is called whenever the search has results")
 	attach := cmd.Flags().StringArray("attach", nil,
 		"attach a `file` to the question without storing it, or - for stdin (repeatable)")
+	withQuestion := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(*attach) > 0 && len(args) == 1 { // a file needs no words
+			return nil
+		}
+		return withQuestion(cmd, args)
+	}
 	addVectorFlag(cmd.Flags(), &req.Vector)
 	research := cmd.Flags().Bool("research", false,
 		"let the LLM search and read in several steps (default: the setting retrieval.research)")

@@ -433,7 +433,9 @@ type Attachment struct {
 	// for the files of earlier turns, which a caller that keeps the history sends again.
 	BestEffort bool `protobuf:"varint,5,opt,name=best_effort,json=bestEffort,proto3" json:"best_effort,omitempty"`
 	// With best_effort: the file came with this question, and not with an earlier turn.
-	Current       bool `protobuf:"varint,6,opt,name=current,proto3" json:"current,omitempty"`
+	Current bool `protobuf:"varint,6,opt,name=current,proto3" json:"current,omitempty"`
+	// The text may be only some passages of the file. It is not calculated, and a total from it is marked as partial.
+	Excerpts      bool `protobuf:"varint,7,opt,name=excerpts,proto3" json:"excerpts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -506,6 +508,13 @@ func (x *Attachment) GetBestEffort() bool {
 func (x *Attachment) GetCurrent() bool {
 	if x != nil {
 		return x.Current
+	}
+	return false
+}
+
+func (x *Attachment) GetExcerpts() bool {
+	if x != nil {
+		return x.Excerpts
 	}
 	return false
 }
@@ -1459,7 +1468,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\rannounced_log\x18\x0e \x01(\x0e2\x15.granary.v1.AnswerLogB\b\xbaH\x05\x82\x01\x02\x10\x01R\fannouncedLog\x12*\n" +
 	"\x11with_answer_token\x18\x0f \x01(\bR\x0fwithAnswerToken\x12=\n" +
 	"\vattachments\x18\x10 \x03(\v2\x16.granary.v1.AttachmentB\x03\x80\x01\x01R\vattachmentsB\v\n" +
-	"\t_research\"\xbe\x01\n" +
+	"\t_research\"\xda\x01\n" +
 	"\n" +
 	"Attachment\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
@@ -1470,7 +1479,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x1f\n" +
 	"\vbest_effort\x18\x05 \x01(\bR\n" +
 	"bestEffort\x12\x18\n" +
-	"\acurrent\x18\x06 \x01(\bR\acurrent\"P\n" +
+	"\acurrent\x18\x06 \x01(\bR\acurrent\x12\x1a\n" +
+	"\bexcerpts\x18\a \x01(\bR\bexcerpts\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
 	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x80\x03\n" +

@@ -128,6 +128,8 @@ class Attachment(Message):
     best_effort: bool = False
     # With best_effort: the file came with this question, and not with an earlier turn.
     current: bool = False
+    # The text may be only some passages of the file. It is not calculated, and a total from it is marked as partial.
+    excerpts: bool = False
 
 
 class Turn(Message):

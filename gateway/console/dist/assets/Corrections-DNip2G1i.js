@@ -1,1 +1,0 @@
-import{Pn as e,hn as t}from"./index-C-ZKxayX.js";var n=e();function r({found:e}){let r=e.corrections.map(({original:e,corrected:t,additional:n})=>`“${e}” to “${t}”${n?` (both were searched)`:``}`);return r.length>0&&n.jsxs(t,{color:`blue`,role:`status`,children:[`Corrected `,r.join(`, `),`. Put a word in quotation marks to search for it as typed.`]})}export{r as t};

@@ -1,0 +1,1 @@
+import{fr as e,or as t}from"./index-diXoBjHA.js";import{t as n}from"./usePlacement-DkKjlcnM.js";var r=e(t(),1);function i({kb:e,files:t,send:i}){let{place:a,prompt:o}=n(e);return r.useEffect(()=>a({folder:`/`,files:t,send:i}),[a,t,i]),o}export{i as default};

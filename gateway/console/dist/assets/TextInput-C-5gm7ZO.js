@@ -1,1 +1,0 @@
-import{Mn as e,Pn as t,wn as n}from"./index-C-ZKxayX.js";import{t as r}from"./InputBase-CUxFzS9Y.js";var i=t(),a=n(t=>{let n=e([`Input`,`InputWrapper`,`TextInput`],null,t);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

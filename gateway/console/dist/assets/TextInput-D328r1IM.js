@@ -1,0 +1,1 @@
+import{Mn as e,Pn as t,wn as n}from"./index-diXoBjHA.js";import{t as r}from"./InputBase-ByJ7YLEo.js";var i=t(),a=n(t=>{let n=e([`Input`,`InputWrapper`,`TextInput`],null,t);return i.jsx(r,{component:`input`,...n,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};

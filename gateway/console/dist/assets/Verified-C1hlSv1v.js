@@ -1,1 +1,0 @@
-import{Pn as e}from"./index-C-ZKxayX.js";import{t}from"./Badge-CmT5dzsd.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};

@@ -1,0 +1,1 @@
+import{Pn as e}from"./index-diXoBjHA.js";import{t}from"./Badge-CowDgR6N.js";var n=e();function r(){return n.jsx(t,{component:`span`,color:`green`,ml:6,flex:`none`,title:`An editor has written and checked this text`,children:`verified answer`})}export{r as t};

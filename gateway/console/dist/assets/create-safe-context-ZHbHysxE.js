@@ -1,1 +1,0 @@
-import{fr as e,or as t}from"./index-C-ZKxayX.js";var n=e(t(),1);function r(e){let t=n.createContext(null);return[t,()=>{let r=n.use(t);if(r===null)throw Error(e);return r}]}export{r as t};

@@ -1,0 +1,1 @@
+import{B as e,c as t}from"./index-diXoBjHA.js";function n(e){return e===void 0?`Default`:`Default: ${e}`}function r(e,t){return[{value:``,label:n(e.find(e=>e.value===String(t))?.label)},...e]}function i(n){return e(t.method.getKnowledgeBase,{name:n}).data?.knowledgeBase?.effectiveConfig?.config?.retrieval}export{i as n,r,n as t};

@@ -1,2 +1,0 @@
-import{r as e}from"./hooks-CKpeOh90.js";var t=/[,;|]\s*(?=(?:user|group|key)\s*:|everyone\s*(?:[,;|]|$))/i;function n(t){return e(t).flatMap(e=>/^".+"$/.test(e)?e.slice(1,-1):i(e))}function r(e){let t=e=>i(e)[0]===e&&!/\s.*:/.test(e);return e.map(e=>t(e)?e:`"${e}"`).join(`
-`)}function i(e){return e.split(t).flatMap(e=>e.replace(/[,;|\s]+$/,``).replace(/\s*:\s*/,`:`)||[])}export{n,r as t};

@@ -1,0 +1,1 @@
+import{nt as e}from"./index-diXoBjHA.js";async function t(t){if(!/^[a-z0-9-]{1,63}$/.test(t))return null;let n=await fetch(`${e}/console/sign-in/ways/${t}`,{signal:AbortSignal.timeout(3e4)});if(!n.ok)throw Error(`Single sign-on is unavailable right now. Try again in a moment.`);let{issuer:r}=await n.json();return r??null}export{t};
