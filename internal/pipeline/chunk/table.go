@@ -50,9 +50,10 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 	rows := lines(text, span{header.end, b.End})
 	id := leadID
 	if len(names) > 0 {
-		id = p.addHead(lead, b.Start, text[header.start:header.end]+"\n")
+		id = p.addHead(lead, b.Start, p.usedHeader(b, header, names, rows))
 	}
-	large := p.heads[id].cost-p.heads[leadID].cost > p.maxPlain/2
+	large := cost(text[header.start:header.end]) > p.maxPlain/2
+	repeatsLarge := p.heads[id].cost-p.heads[leadID].cost > p.maxPlain/2
 	first := len(p.units)
 	if large || len(rows) == 0 {
 		p.addSpans(b, names, false)
@@ -83,8 +84,30 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 		}
 		u := p.addUnit(b, row, size, false)
 		u.head, u.startsChunk = again, apart
-		apart = large
+		apart = repeatsLarge
 	}
+}
+
+// usedHeader returns the header lines without the columns to the right of all values, such as the days of a Gantt chart.
+// They would leave no room for rows.
+func (p *packer) usedHeader(b pipeline.Block, header span, names, rows []span) string {
+	text := p.doc.Text
+	bars := 0
+	for _, row := range rows {
+		bars = max(bars, strings.Count(text[row.start:row.end], "|"))
+	}
+
+	// Only recorded cells are known to have one bar between them, and none at the ends of a line.
+	if b.Cells == "" || bars == 0 || cost(text[header.start:header.end]) <= p.maxPlain/2 {
+		return text[header.start:header.end] + "\n"
+	}
+
+	var used strings.Builder
+	for _, line := range names {
+		cells := strings.SplitN(text[line.start:line.end], "| ", bars+2)
+		used.WriteString(strings.TrimSpace(strings.Join(cells[:min(len(cells), bars+1)], "| ")) + "\n")
+	}
+	return used.String()
 }
 
 // headsOfRows returns what a chunk repeats if it begins with each row: the table's head, a unit

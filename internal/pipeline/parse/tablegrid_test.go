@@ -3,6 +3,7 @@ package parse
 import (
 	"bytes"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"html"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/markdown"
+	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
@@ -160,4 +162,90 @@ func TestWhatStandsBesideOrBelowAListGetsNoneOfItsNames_K9(t *testing.T) {
 			t.Errorf("%s:\n%s", name, text)
 		}
 	}
+}
+
+func TestChunksRepeatOnlyTheUsedColumnsOfALongHeader_K4(t *testing.T) {
+	page := "<table><tr><td>Job<td>Miller<td>Shift"
+	for day := range 60 {
+		page += fmt.Sprint("<td>Day ", day)
+	}
+	for c := 'A'; c <= 'Z'; c++ {
+		page += fmt.Sprintf("<tr><td>Sift %c<td>Ida %[1]c<td>Early %[1]c", c)
+	}
+
+	chunks, _ := storedChunks(t, parsetest.MustParse(t, "a.html", "", []byte(page)))
+	for _, c := range chunks {
+		hasRows := strings.Count(c.Text, "Sift")
+		if hasRows > 0 && !strings.HasPrefix(c.Text, "Job | Miller | Shift\nSift") ||
+			hasRows == 1 && c.Ordinal < len(chunks)-1 {
+			t.Errorf("chunk %d is %q", c.Ordinal, c.Text)
+		}
+	}
+}
+
+func TestNoGuessAboutATableLosesACell_K9(t *testing.T) {
+	texts := []string{
+		"",
+		"",
+		core.Spanned,
+		"\x01",
+		"7",
+		"2024",
+		"1,5",
+		"x",
+		"Name",
+		"Price",
+		"Total",
+		"Note:",
+		":",
+		"|",
+		"#",
+		"# #",
+		"#: #",
+		"[# #]",
+	}
+
+	rapid.Check(t, func(rt *rapid.T) {
+		job := &core.Job{Ctx: t.Context(), Limits: core.DefaultLimits(), Uneven: new(bool)}
+		table := core.TableText{List: rapid.Bool().Draw(rt, "declared"), Delimited: rapid.Bool().Draw(rt, "delimited")}
+
+		// Each # becomes a word of its own.
+		var words []string
+		var rows []core.TableRow
+		for _, cells := range rapid.SliceOfN(rapid.SliceOfN(rapid.SampledFrom(texts), 0, 7), 1, 40).Draw(rt, "rows") {
+			for i := range cells {
+				for strings.Contains(cells[i], "#") {
+					n := len(words)
+					words = append(words, fmt.Sprintf("w%c%cq", 'a'+n/26, 'a'+n%26))
+					cells[i] = strings.Replace(cells[i], "#", words[n], 1)
+				}
+			}
+			bold := core.Emphasis{Bold: rapid.IntRange(0, 3).Draw(rt, "bold") == 0}
+			rows = append(rows, core.TableRow{Cells: cells, Emphasis: slices.Repeat([]core.Emphasis{bold}, len(cells))})
+		}
+
+		var err error
+		b := job.NewBuilder()
+		if heads := rapid.IntRange(-2, 3).Draw(rt, "heads"); heads >= core.RowHeaders {
+			err = b.LaidOutTable(rows, heads)
+		} else {
+			for _, row := range rows {
+				err = errors.Join(err, table.Add(job.Limits, row))
+			}
+			err = errors.Join(err, b.AddTableText(&table))
+		}
+
+		p := b.Done(core.TypePlain)
+		if err := errors.Join(err, core.Check(p)); err != nil {
+			rt.Fatal(err)
+		}
+
+		chunks, text := storedChunks(t, p)
+		rendered := markdown.Render(markdown.Part{Text: text, Chunks: chunks})
+		for _, word := range words {
+			if !strings.Contains(p.Text, word) || !strings.Contains(rendered, word) {
+				rt.Fatalf("%s is missing from\n%s\nor from\n%s", word, p.Text, rendered)
+			}
+		}
+	})
 }

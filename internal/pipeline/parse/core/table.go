@@ -121,7 +121,7 @@ func (t *TableText) detectHeader(lim Limits) error {
 	case h.names == nil && t.current.form == formPlain && t.current.header.names != nil:
 		return t.continueTable(lim, rows) // a header that may be wrong is better than none
 	}
-	return t.beginTable(lim, rows, h, formPlain)
+	return t.beginTable(lim, rows, h.withNamesBelow(rows), formPlain)
 }
 
 // continueTable adds rows to the current table. The first with several cells has already been found to be no header.

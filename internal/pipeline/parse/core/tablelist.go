@@ -96,15 +96,17 @@ func (h tableHeader) hasGap() bool {
 	return false
 }
 
-// resumesAt reports whether a list goes on with a row, after an empty row or one that is no record. The row must have its
-// numbers and words where one of the first records has them, or be only sums.
+// resumesAt reports whether a list goes on with a row, after an empty row or one that is no record.
 func (h tableHeader) resumesAt(r TableRow) bool {
 	columns := r.columns()
 	sums := countOf(columns, func(i int) bool { return h.isNumericColumn(i) && isFigure(r.text(i)) })
-	if h.isMarked || sums > 1 && sums >= len(columns)-1 || len(columns) == 1 && isFigure(r.first()) {
-		return true
-	}
+	isSum := sums > 1 && sums >= len(columns)-1 || len(columns) == 1 && isFigure(r.first())
+	return h.isMarked || isSum || h.resemblesRecord(r)
+}
 
+// resemblesRecord reports whether a row has its numbers and words where one of the first records has them.
+func (h tableHeader) resemblesRecord(r TableRow) bool {
+	columns := r.columns()
 	return slices.ContainsFunc(h.body, func(record TableRow) bool {
 		isAlike := func(i int) bool { return record.text(i) != "" && isFigure(record.text(i)) == isFigure(r.text(i)) }
 		return 3*countOf(columns, isAlike) > 2*max(len(columns), len(record.columns())) && h.isRecord(record)

@@ -5,6 +5,9 @@ import "slices"
 // This file finds the probable header of a table, and where the next table begins. A wrong guess only makes chunks
 // repeat the wrong line, or ends a list early.
 
+// maxHeaderRows limits a probable header.
+const maxHeaderRows = 3
+
 // tableHeader is a header with the first rows below it.
 type tableHeader struct {
 	TableRow            // its row, or its names if it has several
@@ -59,8 +62,6 @@ func (h *tableHeader) setNames(names []string) {
 // probableHeader returns the rows that each chunk of a table should repeat: the first wide row of words that stands out,
 // or else those that were found by their content, or else the first wide row of words.
 func probableHeader(rows []TableRow, found headerInfo) tableHeader {
-	const maxRows = 3
-
 	candidates := headerCandidates(rows)
 	from, to := found.From, found.To
 	isFound := to > from && !found.Doubtful
@@ -72,21 +73,24 @@ func probableHeader(rows []TableRow, found headerInfo) tableHeader {
 		// With values like those below it, it is only a highlighted record.
 		if _, hasValue := headerAt(rows, at, at+1).signs(); !hasValue || to == from || at < from {
 			// The emphasized rows directly above it group its names, or are the other half of them.
-			for from, to = at, at+1; from > 0 && to-from < maxRows && rows[from-1].isEmphasizedNames(); {
+			for from, to = at, at+1; from > 0 && to-from < maxHeaderRows && rows[from-1].isEmphasizedNames(); {
 				from--
 			}
 		}
 	}
+	return headerAt(rows, from, to)
+}
 
-	// A pivot table names its first columns one row further down.
-	if to > from && to < len(rows) && rows[to-1].text(0) == "" {
-		next := rows[to]
-		if columns := next.columns(); len(columns) > 1 && !next.hasValue() &&
-			columns[len(columns)-1] <= firstFilled(rows[to-1].Cells) {
-			to++
+// withNamesBelow extends a probable header by the next rows, as long as they have words above numbers. Pivot tables and
+// timelines name their first columns there.
+func (h tableHeader) withNamesBelow(rows []TableRow) tableHeader {
+	to := h.to
+	for ; h.names != nil && to < min(h.from+maxHeaderRows, len(rows)) && !rows[to].hasValue(); to++ {
+		if next := headerAt(rows, to, to+1); Filled(next.Cells) < 2 || next.wordsAmongNumbers(next.TableRow) == 0 {
+			break
 		}
 	}
-	return headerAt(rows, from, to)
+	return headerAt(rows, h.from, to)
 }
 
 // headerCandidates returns the indexes of the leading rows that are about as wide as most, and consist of words.

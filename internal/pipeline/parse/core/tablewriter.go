@@ -114,9 +114,13 @@ func (w *tableWriter) writePlainRow(lim Limits, cells []string) error {
 // writeKeyedRow writes a row's first cell as the label of the others.
 func (w *tableWriter) writeKeyedRow(lim Limits, cells []string) error {
 	first := firstFilled(cells)
+	key := strings.TrimRight(cleanCell(cells[first]), ":： ")
+	if key == "" {
+		return w.writePlainRow(lim, cells)
+	}
 
 	w.beginRow(grid.PlainRow)
-	w.writeCell("", "", strings.TrimRight(cleanCell(cells[first]), ":： "), 0)
+	w.writeCell("", "", key, 0)
 	return w.writePiped(lim, cells, first+columnSpan(cells, first), ": ")
 }
 
