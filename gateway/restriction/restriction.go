@@ -51,6 +51,11 @@ func NamesReader(name string) bool {
 
 // MisspellsMember reports whether a header is meant to be [rpc.HeaderMember], as X-Granary-Member is.
 func MisspellsMember(header string) bool {
+	// Each header of each call comes here, so most must cost no allocation.
+	if !strings.HasSuffix(header, "ember") && !strings.HasSuffix(header, "EMBER") {
+		return false
+	}
+
 	isOwn := strings.Contains(strings.ToLower(header), "granary")
 	return isOwn && !strings.EqualFold(header, rpc.HeaderMember) && normalize(header) == "member"
 }
