@@ -32,11 +32,11 @@ func TestValuesOfTablesStandUnderTheirOwnNamesOrNone_K4(t *testing.T) {
 		heads int
 		want  string
 	}{
-		"keys by their words":    {"Name,Ida Berg/Room,Lake/Team,Buying", 0, "Name | Ida Berg/Room | Lake/Team | Buying"},
-		"keys by their colons":   {"Millstone:,granite/Drive:,water", 0, "Millstone: granite/Drive: water"},
-		"keys by their values":   {"Millstone,granite/Turns,120/Drive,water", 0, "Millstone | granite/Turns | 120/Drive | water"},
-		"keys by their marks":    {"Rye,dark,sour/Oats,,mild", core.RowHeaders, "Rye: dark | sour/Oats: | mild"},
-		"keys under a header":    {"Field,Value/Name,Ida/Age,31", 1, "Field: Name; Value: Ida/Field: Age; Value: 31"},
+		"key-value, plain":       {"Name,Ida Berg/Room,Lake/Team,Buying", 0, "Name | Ida Berg/Room | Lake/Team | Buying"},
+		"key-value, colons":      {"Millstone:,granite/Drive:,water", 0, "Millstone: granite/Drive: water"},
+		"key-value, mixed types": {"Millstone,granite/Turns,120/Drive,water", 0, "Millstone | granite/Turns | 120/Drive | water"},
+		"key-value, row headers": {"Rye,dark,sour/Oats,,mild", core.RowHeaders, "Rye: dark | sour/Oats: | mild"},
+		"key-value, header row":  {"Field,Value/Name,Ida/Age,31", 1, "Field: Name; Value: Ida/Field: Age; Value: 31"},
 		"a row of units":         {"Item,Shelf,Price/,,EUR/Lamp,B1,12/Desk,C2,90", 0, "Item: Lamp; Shelf: B1; Price EUR: 12/Item: Desk; Shelf: C2; Price EUR: 90"},
 		"words alone":            {"rye,dark,sour/oats,pale,mild", 0, "rye | dark | sour/oats | pale | mild"},
 		"an empty cell":          {"1,rye,dark/2,,pale/,oats,mild", 0, "1 | rye | dark/2 | | pale/| oats | mild"},

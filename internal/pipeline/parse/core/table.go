@@ -138,11 +138,13 @@ func (t *TableText) continueTable(lim Limits, rows []TableRow) error {
 		}
 
 		// A single text after a gap is a subheading or a note, but a CSV file has only records.
-		write := func() error { return t.writeTitle(lim, row.Cells) }
+		var err error
 		if firstFilled(row.Cells) > firstFilled(t.current.header.names) && (t.Delimited || isNumeric(row.first())) {
-			write = func() error { return t.row(lim, row) }
+			err = t.row(lim, row)
+		} else {
+			err = t.writeTitle(lim, row.Cells)
 		}
-		if err := write(); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -156,12 +156,12 @@ func (h tableHeader) isRecord(r TableRow) bool {
 	}
 
 	isNarrow, hasLabel := 2*len(columns) <= len(h.names), h.isRowLabel(r.Cells, first)
-	isSum := (isNarrow || len(columns) <= maxSumCells) && len(columns) < Filled(h.names) && isFigure(r.text(last)) &&
-		columnSpan(
-			r.Cells,
-			first,
-		) == 1 && (slices.ContainsFunc(columns, isAmongNumbers) || h.namesTotal(r.Cells, first))
 	isSubheading := (isNarrow && standsOut || hasLabel && h.misfits(r) > 0) && countOf(r.Cells, isNumeric) == 0
+
+	isShort := (isNarrow || len(columns) <= maxSumCells) && len(columns) < Filled(h.names)
+	mayBeSum := isShort && isFigure(r.text(last)) && columnSpan(r.Cells, first) == 1
+	isSum := mayBeSum && (slices.ContainsFunc(columns, isAmongNumbers) || h.namesTotal(r.Cells, first))
+
 	return h.fits(r) && !r.hasField() && !isSum && !isSubheading && !h.sharesNames(r)
 }
 
